@@ -389,7 +389,7 @@ bench-cluster: build $(O)/load
 
 # --- Running and installing --------------------------------------------------------------------
 
-.PHONY: run cluster install deb client-packages conf clean help print-flags
+.PHONY: run cluster install deb client-packages conf manifest clean help print-flags
 # A make of its own builds, because only then the libraries are there to be found.
 run:
 	@deps/install.sh run
@@ -438,6 +438,12 @@ conf: build
 	env -i $(BIN) --print-config > conf/holdfast.yaml.new
 	mv conf/holdfast.yaml.new conf/holdfast.yaml
 
+# Writes conf/kubernetes.yaml anew from the chart; needs helm.
+manifest:
+	{ echo '# The default of the chart in conf/helm, written by `make manifest`. See docs/kubernetes.md.'; \
+	  helm template holdfast conf/helm --no-hooks; } > conf/kubernetes.yaml.new
+	mv conf/kubernetes.yaml.new conf/kubernetes.yaml
+
 clean:
 	rm -rf $(BUILD)
 
@@ -472,4 +478,5 @@ help:
 	@echo 'make deb          Debian packages of the tuned server and of its tools, in build/deb; or TUNED=no'
 	@echo 'make client-packages  the libraries for Python, Node.js, Go and Java, in build/client-packages'
 	@echo 'make conf         write conf/holdfast.yaml from the table of options'
+	@echo 'make manifest     write conf/kubernetes.yaml from the Helm chart'
 	@echo 'make clean        remove build/'

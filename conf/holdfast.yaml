@@ -11,13 +11,20 @@
 
 # --- Network ---
 
-# The TCP port for clients; 0: none, when there is a tls-port. (0 to 65535; CONFIG SET)
+# The TCP port for clients; 0: none, when there is a tls-port or a unixsocket. (0 to 65535; CONFIG
+# SET)
 port: 6379
 
 # The IPv4 and IPv6 addresses to listen on, separated by blanks or commas; * is every IPv4 address.
 # One behind a dash (-::1) is left out on a machine that doesn't have it. A name is looked up once,
 # at the start. Set requirepass before listening on anything but the own machine. (CONFIG SET)
 bind: 127.0.0.1
+
+# The path of a Unix socket for clients on this machine; empty: none.
+unixsocket: ""
+
+# Its mode in octal, such as 770: clients need the right to write to it. 0: as the umask says.
+unixsocketperm: 0
 
 # The password that clients must give by AUTH or HELLO; empty: none. (CONFIG SET)
 requirepass: ""
@@ -108,6 +115,10 @@ tls-ca-cert-dir: ""
 # (CONFIG SET)
 tls-auth-clients: yes
 
+# Which name in a client's certificate logs it in as the user of that name, at tls-port and
+# etcd-port: CN, the common name; URI, an alternative name; or off. (CONFIG SET)
+tls-auth-clients-user: off
+
 # Whether nodes talk to each other by TLS, on the same cluster-port. Each must show a certificate of
 # the CA, whatever tls-auth-clients says, and know the cluster-secret. The same on all nodes.
 tls-cluster: no
@@ -176,6 +187,9 @@ acllog-max-len: 128
 
 # The data directory; created when it doesn't exist.
 dir: ./data
+
+# How many databases SELECT can choose from, 16 to 32. Give all nodes the same. (16 to 32)
+databases: 16
 
 # Threads that execute commands; 0: one for each CPU, and no more than a container may use. It may
 # differ at every start. (threads; 0 to 1024)
@@ -551,6 +565,9 @@ query-timeout: 2000
 
 # The least important messages to log: debug, verbose, notice, warning or nothing. (CONFIG SET)
 log-level: notice
+
+# The form of its lines: legacy, which is plain text, logfmt or json. (CONFIG SET)
+log-format: legacy
 
 # The file to log to, appended; empty: standard output.
 log-file: ""

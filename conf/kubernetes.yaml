@@ -1,12 +1,18 @@
-# Three nodes in Kubernetes. Write the name of your image here, then:
-#
-#   kubectl create secret generic holdfast \
-#     --from-literal=cluster-secret=$(openssl rand -hex 16) --from-literal=password=$(openssl rand -hex 16)
-#   kubectl apply -f conf/kubernetes.yaml
-#   kubectl rollout status statefulset/holdfast
-#
-# Programs in the cluster connect to holdfast:6379, those of another namespace to holdfast.NAMESPACE:6379. Pods
-# find each other by name, so all of them may get new addresses. For another namespace nothing has to be changed.
+# The default of the chart in conf/helm, written by `make manifest`. See docs/kubernetes.md.
+---
+# Source: holdfast/templates/disruption-budget.yaml
+# Limits how many nodes are down while machines are emptied.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: holdfast
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: holdfast}
+
+---
+# Source: holdfast/templates/services.yaml
 # For clients: pods that are ready.
 apiVersion: v1
 kind: Service
@@ -17,11 +23,13 @@ spec:
   ports:
     - {name: redis, port: 6379}
 ---
+# Source: holdfast/templates/services.yaml
 # Gives each pod a name. It has to be known before the pod is ready, because nodes become ready together.
 apiVersion: v1
 kind: Service
 metadata:
   name: holdfast-nodes
+  labels: {holdfast/nodes-of: holdfast}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -29,21 +37,14 @@ spec:
   ports:
     - {name: redis, port: 6379}
     - {name: cluster, port: 16379}
+
 ---
-# Machines are emptied one at a time.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: holdfast
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: holdfast}
----
+# Source: holdfast/templates/nodes.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: holdfast
+  annotations: {holdfast/nodes: "3"}
 spec:
   serviceName: holdfast-nodes
   replicas: 3
@@ -56,6 +57,7 @@ spec:
     spec:
       terminationGracePeriodSeconds: 60
       enableServiceLinks: false
+      automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 999
@@ -73,7 +75,7 @@ spec:
                   matchLabels: {app: holdfast}
       containers:
         - name: holdfast
-          image: holdfast:0.1.0
+          image: holdfast:0.4.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -95,8 +97,7 @@ spec:
               value: holdfast-0.holdfast-nodes:16379 holdfast-1.holdfast-nodes:16379 holdfast-2.holdfast-nodes:16379
             - {name: HOLDFAST_CLUSTER_ANNOUNCE, value: "$(POD).holdfast-nodes:16379"}
             - {name: HOLDFAST_CLIENT_ANNOUNCE, value: "$(POD).holdfast-nodes.$(NAMESPACE).svc:6379"}
-            # Below the limit of memory: values that weren't used for long are on disk only.
-            - {name: HOLDFAST_RESIDENT_MEMORY, value: 1gb}
+            - {name: HOLDFAST_RESIDENT_MEMORY, value: "1gb"}
           readinessProbe:
             exec: {command: [holdfast, --ping, --ready, --pid, "1"]}
             periodSeconds: 5
@@ -117,8 +118,11 @@ spec:
             preStop:
               exec: {command: [sleep, "10"]}
           resources:
-            requests: {cpu: "1", memory: 1Gi}
-            limits: {memory: 2Gi}
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: "1"
+              memory: 1Gi
           volumeMounts:
             - {name: data, mountPath: /data}
   volumeClaimTemplates:

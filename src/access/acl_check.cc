@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/numbers.h"
+#include "data/store/record.h"
 
 namespace holdfast::engine {
 namespace {
@@ -31,9 +32,40 @@ ChannelArgs ChannelsOf(const Command& command, Args args) {
   return {};
 }
 
-AclVerdict CheckSelector(const AclSelector& selector, const Command& command, Args args,
+bool UsesSelectedDatabase(const Command& command) {
+  if ((command.acl & kAclPubsub) != 0 || command.name == "swapdb") return false;
+  return command.route != Route::kSession || command.keys.kind != KeySpec::Kind::kNone ||
+         (command.acl & (kAclKeyspace | kAclRead | kAclWrite)) != 0;
+}
+
+bool NamesDatabase(const Command& command, Args args, size_t i) {
+  if (command.name == "copy") return i > 3 && EqualsIgnoreCase(args[i - 1], "DB");
+  return command.name == "select" || command.name == "swapdb" || (command.name == "move" && i == 2);
+}
+
+AclVerdict CheckDatabases(const AclSelector& selector, const Request& request) {
+  const Command& command = *request.command;
+  if (command.name == "flushall" ||
+      (UsesSelectedDatabase(command) && !selector.AllowsDatabase(request.db))) {
+    return {AclDenial::kDatabase, 0};
+  }
+  for (size_t i = 1; i < request.args.size() && command.parent.empty(); ++i) {
+    int64_t db = 0;
+    // What is no database's number is refused by the handler.
+    if (NamesDatabase(command, request.args, i) && ParseInt64(request.args[i], &db) && db >= 0 &&
+        db < data::kLogicalDatabases && !selector.AllowsDatabase(static_cast<uint32_t>(db))) {
+      return {AclDenial::kDatabase, i};
+    }
+  }
+  return {};
+}
+
+AclVerdict CheckSelector(const AclSelector& selector, const Request& request,
                          std::vector<KeyUse>* keys, bool* keys_known) {
-  if (!selector.AllowsCommand(command, args)) return {AclDenial::kCommand, 0};
+  if (const AclVerdict verdict = CheckCommand(selector, request); !verdict.allowed())
+    return verdict;
+  const Command& command = *request.command;
+  const Args args = request.args;
   if (!selector.all_keys()) {
     if (!*keys_known) {
       // When keys aren't where they should be, the handler refuses the request and touches none.
@@ -58,18 +90,20 @@ AclVerdict CheckSelector(const AclSelector& selector, const Command& command, Ar
   return {};
 }
 
-bool MayReadAllKeys(const AclUser& user, const Command& command, Args args) {
+bool MayReadAllKeys(const AclUser& user, const Request& request) {
   std::vector<KeyUse> keys;
   bool keys_known = false;
   return std::any_of(user.selectors().begin(), user.selectors().end(),
                      [&](const AclSelector& selector) {
                        return selector.AllowsEveryKey(kMayRead) &&
-                              CheckSelector(selector, command, args, &keys, &keys_known).allowed();
+                              CheckSelector(selector, request, &keys, &keys_known).allowed();
                      });
 }
 
 std::string WhyNot(const AclVerdict& verdict, const Command& command, std::string_view user) {
   switch (verdict.denial) {
+    case AclDenial::kDatabase:
+      return "No permissions to access database";
     case AclDenial::kKey:
       return "No permissions to access a key";
     case AclDenial::kChannel:
@@ -82,13 +116,23 @@ std::string WhyNot(const AclVerdict& verdict, const Command& command, std::strin
 
 }  // namespace
 
-AclVerdict CheckAcl(const AclUser& user, const Command& command, Args args) {
+AclVerdict CheckCommand(const AclSelector& selector, const Request& request) {
+  if (!selector.all_databases()) {
+    if (const AclVerdict verdict = CheckDatabases(selector, request); !verdict.allowed())
+      return verdict;
+  }
+  return {selector.AllowsCommand(*request.command, request.args) ? AclDenial::kNone
+                                                                 : AclDenial::kCommand,
+          0};
+}
+
+AclVerdict CheckAcl(const AclUser& user, const Request& request) {
   // When no selector allows the request, the one that came closest gives the reason.
-  AclVerdict closest{AclDenial::kCommand, 0};
+  AclVerdict closest{AclDenial::kDatabase, 0};
   std::vector<KeyUse> keys;
   bool keys_known = false;
   for (const AclSelector& selector : user.selectors()) {
-    const AclVerdict verdict = CheckSelector(selector, command, args, &keys, &keys_known);
+    const AclVerdict verdict = CheckSelector(selector, request, &keys, &keys_known);
     if (verdict.allowed()) return verdict;
     if (verdict.denial > closest.denial ||
         (verdict.denial == closest.denial && verdict.arg > closest.arg)) {
@@ -104,7 +148,8 @@ std::string NoPermission(const AclVerdict& verdict, const Command& command, std:
 
 std::string NoPermissionAtExec(const AclVerdict& verdict) {
   const std::string_view reason =
-      verdict.denial == AclDenial::kKey ? "no permission to touch the specified keys"
+      verdict.denial == AclDenial::kKey        ? "no permission to touch the specified keys"
+      : verdict.denial == AclDenial::kDatabase ? "no permission to access the database"
       : verdict.denial == AclDenial::kChannel
           ? "no permission to access one of the channels used as arguments"
           : "no permission to execute the command or subcommand";
@@ -121,19 +166,24 @@ std::string NoPermissionInScript(const AclVerdict& verdict, const Command& comma
 std::string NoPermissionDryRun(const AclVerdict& verdict, const Command& command, Args args,
                                std::string_view user) {
   if (verdict.denial == AclDenial::kCommand) return WhyNot(verdict, command, user);
+  if (verdict.denial == AclDenial::kDatabase) {
+    return "User " + std::string(user) + " has no permissions to access database " +
+           std::string(args[verdict.arg]);
+  }
   return "User " + std::string(user) + " has no permissions to access the '" +
          std::string(args[verdict.arg]) +
          (verdict.denial == AclDenial::kKey ? "' key" : "' channel");
 }
 
-std::string_view CheckSortAcl(const AclUser& user, const Command& command, Args args) {
+std::string_view CheckSortAcl(const AclUser& user, const Request& request) {
+  const Args args = request.args;
   // Reads the options as the handler does, which reports what is wrong with them.
   for (size_t i = 2; i + 1 < args.size(); ++i) {
     const bool by = EqualsIgnoreCase(args[i], "BY");
     if (by || EqualsIgnoreCase(args[i], "GET")) {
       ++i;
       if (by && args[i].find('*') == std::string_view::npos) continue;
-      if (MayReadAllKeys(user, command, args)) return {};
+      if (MayReadAllKeys(user, request)) return {};
       return by ? "ERR BY option of SORT denied due to insufficient ACL permissions."
                 : "ERR GET option of SORT denied due to insufficient ACL permissions.";
     }

@@ -11,16 +11,18 @@
 namespace holdfast::engine {
 
 // In the order in which Redis prefers them when several permissions refuse for different reasons.
-enum class AclDenial : uint8_t { kNone, kCommand, kKey, kChannel };
+enum class AclDenial : uint8_t { kNone, kDatabase, kCommand, kKey, kChannel };
 
 struct AclVerdict {
   AclDenial denial = AclDenial::kNone;
-  size_t arg = 0;  // kKey, kChannel: which argument
+  size_t arg = 0;  // the argument that names the key, channel or database; 0: none does
 
   bool allowed() const { return denial == AclDenial::kNone; }
 };
 
-AclVerdict CheckAcl(const AclUser& user, const Command& command, Args args);
+AclVerdict CheckAcl(const AclUser& user, const Request& request);
+// Whether the selector allows the command and its databases, whatever its keys and channels are.
+AclVerdict CheckCommand(const AclSelector& selector, const Request& request);
 
 // For a request that another node has let in by newer rules than this one has.
 inline constexpr std::string_view kUsersNotKnown =
@@ -39,7 +41,7 @@ std::string NoPermissionDryRun(const AclVerdict& verdict, const Command& command
 
 // SORT's BY and GET name keys by patterns, so the user must be allowed to read all keys. Returns
 // the whole error, or an empty text. REQUIRES: CheckAcl allows it.
-std::string_view CheckSortAcl(const AclUser& user, const Command& command, Args args);
+std::string_view CheckSortAcl(const AclUser& user, const Request& request);
 
 // Whether the user may listen to the channel, or to the pattern.
 bool MayListen(const AclUser& user, std::string_view channel, bool is_pattern);

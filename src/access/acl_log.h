@@ -11,7 +11,7 @@
 namespace holdfast::engine {
 
 struct AclLogEntry {
-  std::string_view reason;   // "command", "key", "channel" or "auth"
+  std::string_view reason;   // "command", "key", "channel", "database", "auth" or "tls-cert"
   std::string_view context;  // "toplevel", "multi" or "lua"
   std::string object;        // what was refused; the name of AUTH's command
   std::string username;

@@ -96,7 +96,7 @@ std::string ReadLine(const CommandTable& table, const std::string& where,
     const std::string_view trimmed = TrimBlanks(rule);
     if (!trimmed.empty()) ++number;
     const AclFault fault = user->Apply(table, trimmed, all_channels);
-    if (fault == AclFault::kUnknownCommand || fault == AclFault::kSomeDatabases) {
+    if (fault == AclFault::kUnknownCommand || fault == AclFault::kBadDatabase) {
       // The rule may be shown: it names a command or databases, and so holds no secret.
       errors += where + ": Error in applying operation '" + std::string(trimmed) +
                 "': " + std::string(FaultText(fault)) + ". ";

@@ -170,9 +170,11 @@ AclFault AclSelector::Apply(const CommandTable& table, std::string_view rule) {
     rule_set_.clear();
     rules_.clear();
   } else if (EqualsIgnoreCase(rule, "alldbs")) {
-    // Valkey writes it for each user. Here all users have all databases.
-  } else if (EqualsIgnoreCase(rule, "resetdbs") || EqualsIgnoreCase(rule.substr(0, 3), "db=")) {
-    return AclFault::kSomeDatabases;
+    databases_.reset();
+  } else if (EqualsIgnoreCase(rule, "resetdbs")) {
+    databases_.emplace();
+  } else if (EqualsIgnoreCase(rule.substr(0, 3), "db=")) {
+    return SetDatabases(rule.substr(3));
   } else if (rule.starts_with('~') || rule.starts_with('%')) {
     return ApplyToKeys(rule);
   } else if (constexpr std::string_view kForget = "forget~"; rule.starts_with(kForget)) {
@@ -240,6 +242,21 @@ AclFault AclSelector::ApplyToChannels(std::string_view rule) {
   const std::string_view pattern = rule.substr(1);
   if (HasBlanks(pattern)) return AclFault::kSyntax;
   if (channel_set_.emplace(pattern).second) channels_.emplace_back(pattern);
+  return AclFault::kNone;
+}
+
+// "1,2", which replace the earlier ones. As in Valkey, they needn't exist.
+AclFault AclSelector::SetDatabases(std::string_view numbers) {
+  std::set<uint32_t> databases;
+  for (size_t begin = 0; begin <= numbers.size();) {
+    const size_t end = std::min(numbers.find(',', begin), numbers.size());
+    int64_t db = 0;
+    if (!ParseInt64(numbers.substr(begin, end - begin), &db)) return AclFault::kSyntax;
+    if (db < 0 || db > INT32_MAX) return AclFault::kBadDatabase;
+    databases.insert(static_cast<uint32_t>(db));
+    begin = end + 1;
+  }
+  databases_ = std::move(databases);
   return AclFault::kNone;
 }
 
@@ -375,6 +392,13 @@ std::string AclSelector::DescribeChannels() const {
   return text;
 }
 
+std::string AclSelector::DescribeDatabases() const {
+  std::string text;
+  if (all_databases()) return text;
+  for (const uint32_t db : *databases_) text += (text.empty() ? "db=" : ",") + std::to_string(db);
+  return text;
+}
+
 std::string AclSelector::DescribeCommands(const CommandTable& table) const {
   std::string text = commands_.test(kFutureCommands) ? "+@all" : "-@all";
   AclSelector again(false);
@@ -395,6 +419,8 @@ std::string AclSelector::Describe(const CommandTable& table) const {
   const std::string channels = DescribeChannels();
   text += channels;
   if (!channels.empty()) text += ' ';
+  // No "alldbs", which Redis and earlier releases can't read.
+  if (!all_databases()) text += databases_->empty() ? "resetdbs " : DescribeDatabases() + ' ';
   return text + DescribeCommands(table);
 }
 

@@ -42,9 +42,8 @@ std::string_view FaultText(AclFault fault) {
     case AclFault::kBadLimit:
       return "The limit must be a number of commands a second for rate, and of bytes, such as "
              "50mb, for bytes; 0 is no limit";
-    case AclFault::kSomeDatabases:
-      return "A user can't be limited to some databases. Write alldbs, and limit it by key "
-             "patterns";
+    case AclFault::kBadDatabase:
+      return "The provided database ID is out of range";
   }
   return "Wrong format";
 }
@@ -74,7 +73,8 @@ AclUser AclUser::Default(const CommandTable& table, std::string_view password,
 
 bool AclUser::unrestricted() const {
   return std::any_of(selectors_.begin(), selectors_.end(), [](const AclSelector& selector) {
-    return selector.all_commands() && selector.all_keys() && selector.all_channels();
+    return selector.all_commands() && selector.all_keys() && selector.all_channels() &&
+           selector.all_databases();
   });
 }
 

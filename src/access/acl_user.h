@@ -5,9 +5,9 @@
 //                (~tmp:* resetchannels -@all +del)
 //   └─ flags, hashes ─┘ └──── permissions of the user itself ────┘ └─ a selector: more ─┘
 //
-// A request is allowed when one of the permissions allows all of it: the command, each key as the
-// command uses it, each channel. Rules, their text and the errors are Redis 7.4's. Only the SHA-256
-// of a password is kept.
+// A request is allowed when one of the permissions allows all of it: the command, its databases,
+// each key as the command uses it, each channel. Rules, their text and the errors are Redis 7.4's,
+// and for databases Valkey 9.1's. Only the SHA-256 of a password is kept.
 //
 // Users are values: built rule by rule, then shared as `const` by all cores (access/acl_table.h).
 #pragma once
@@ -16,6 +16,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -47,7 +48,7 @@ enum class AclFault : uint8_t {
   kBadHash,
   kFirstArgOfSubcommand,
   kBadLimit,
-  kSomeDatabases,  // Valkey's rules that keep a user out of databases
+  kBadDatabase,
 };
 // As Redis words it.
 std::string_view FaultText(AclFault fault);
@@ -77,11 +78,13 @@ class AclSelector {
   bool all_keys() const { return all_keys_; }
   bool all_channels() const { return all_channels_; }
   bool all_commands() const { return all_commands_; }
+  bool all_databases() const { return !databases_.has_value(); }
   const std::vector<AclKeyPattern>& keys() const { return keys_; }
   const std::vector<std::string>& channels() const { return channels_; }
 
   // Whether the command may be run at all; `args` with its name.
   bool AllowsCommand(const Command& command, Args args) const;
+  bool AllowsDatabase(uint32_t db) const { return all_databases() || databases_->contains(db); }
   // `access`: bits of AclAccess; 0 when the command only wants to know whether the key is there.
   bool AllowsKey(std::string_view key, uint8_t access) const;
   // Whether all keys that begin with `prefix` are: by a pattern that matches it and ends with a
@@ -96,6 +99,7 @@ class AclSelector {
   std::string DescribeCommands(const CommandTable& table) const;  // "-@all +get"
   std::string DescribeKeys() const;                               // "~a* %R~b*"
   std::string DescribeChannels() const;                           // "&news"
+  std::string DescribeDatabases() const;                          // "db=1,2"; empty: all or none
   std::string Describe(const CommandTable& table) const;
   // The same for between parentheses: words that would be misread there are quoted.
   std::string DescribeNested(const CommandTable& table) const;
@@ -108,6 +112,7 @@ class AclSelector {
   void ResetChannels(bool all);
   AclFault ApplyToKeys(std::string_view rule);
   AclFault ApplyToChannels(std::string_view rule);
+  AclFault SetDatabases(std::string_view numbers);
   AclFault AllowByName(const CommandTable& table, std::string_view name);
   AclFault Deny(const CommandTable& table, std::string_view name);
   // A command, with its subcommands.
@@ -123,6 +128,7 @@ class AclSelector {
   std::vector<std::string> rules_;  // behind "+@all" or "-@all": "+get", "-@write", "+select|0"
   // First arguments with which a command may be run that may not be run otherwise, by its id.
   std::map<uint32_t, std::set<std::string>> first_args_;
+  std::optional<std::set<uint32_t>> databases_;  // nullopt: all
   std::vector<AclKeyPattern> keys_;
   std::vector<std::string> channels_;
   // The patterns once more, since there may be a hundred thousand.

@@ -94,6 +94,8 @@ void ChangeUsers(SessionContext& ctx, std::vector<std::string> args, std::vector
   });
 }
 
+size_t FieldsOf(const AclSelector& selector) { return selector.all_databases() ? 3 : 4; }
+
 void WriteAclSelector(const engine::CommandTable& table, const AclSelector& selector,
                       resp::Writer& reply) {
   reply.Bulk("commands");
@@ -102,6 +104,9 @@ void WriteAclSelector(const engine::CommandTable& table, const AclSelector& sele
   reply.Bulk(selector.DescribeKeys());
   reply.Bulk("channels");
   reply.Bulk(selector.DescribeChannels());
+  if (selector.all_databases()) return;
+  reply.Bulk("databases");
+  reply.Bulk(selector.DescribeDatabases());
 }
 
 std::string UserLine(const engine::CommandTable& table, const AclUser& user) {
@@ -207,7 +212,7 @@ void AclGetuser(SessionContext& ctx) {
   const engine::AclUserPtr user = ctx.core.access().users().Find(ctx.args[2]);
   if (user == nullptr) return ctx.reply.Null();
   const engine::CommandTable& table = ctx.core.engine().commands();
-  ctx.reply.Map(6);
+  ctx.reply.Map(3 + FieldsOf(user->selectors().front()));
   ctx.reply.Bulk("flags");
   const auto flags = user->FlagNames();
   ctx.reply.Set(flags.size());
@@ -219,7 +224,7 @@ void AclGetuser(SessionContext& ctx) {
   ctx.reply.Bulk("selectors");
   ctx.reply.Array(user->selectors().size() - 1);
   for (size_t i = 1; i < user->selectors().size(); ++i) {
-    ctx.reply.Map(3);
+    ctx.reply.Map(FieldsOf(user->selectors()[i]));
     WriteAclSelector(table, user->selectors()[i], ctx.reply);
   }
 }
@@ -273,7 +278,7 @@ void AclDryrun(SessionContext& ctx) {
   if (!ArityFits(*command, request.size())) {
     return ctx.Error("ERR wrong number of arguments for '" + FullName(*command) + "' command");
   }
-  const engine::AclVerdict verdict = CheckAcl(*user, *command, request);
+  const engine::AclVerdict verdict = CheckAcl(*user, {command, request, ctx.client.db});
   if (verdict.allowed()) {
     ctx.reply.Ok();
   } else {
@@ -445,17 +450,19 @@ constexpr Row kAclRows[] = {
     Row("acl|log", AclLogShow, -2, kAdmin | kNoscript | kLoading | kStale, "6.0.0",
         "[count | RESET]", "Lists or forgets the requests and logins that this node has refused",
         "O(N) for N entries"),
-    Row("acl|setuser", AclSetuser, -3, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders,
-        "6.0.0", "username [rule [rule ...]]",
+    Row("acl|setuser", AclSetuser, -3,
+        kAdmin | kNoscript | kLoading | kStale | kAsksLeaders | kAudited, "6.0.0",
+        "username [rule [rule ...]]",
         "Applies rules to a user at all nodes, and creates a missing one", "O(N) for N rules"),
-    Row("acl|deluser", AclDeluser, -3, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders,
-        "6.0.0", "username [username ...]",
-        "Drops users at all nodes, and closes their connections",
+    Row("acl|deluser", AclDeluser, -3,
+        kAdmin | kNoscript | kLoading | kStale | kAsksLeaders | kAudited, "6.0.0",
+        "username [username ...]", "Drops users at all nodes, and closes their connections",
         "O(N) for N users and connections"),
-    Row("acl|save", AclSave, 2, kAdmin | kNoscript | kLoading | kStale, "6.0.0", "",
+    Row("acl|save", AclSave, 2, kAdmin | kNoscript | kLoading | kStale | kAudited, "6.0.0", "",
         "Writes all users to this node's aclfile", "O(N) for N users"),
-    Row("acl|load", AclLoad, 2, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders, "6.0.0", "",
-        "Replaces the cluster's users by those of this node's aclfile", "O(N) for N users"),
+    Row("acl|load", AclLoad, 2, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders | kAudited,
+        "6.0.0", "", "Replaces the cluster's users by those of this node's aclfile",
+        "O(N) for N users"),
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "admin/client/client_list.h"
+#include "admin/cluster/cluster_stats.h"
 #include "admin/deferred.h"
 #include "admin/services.h"
 #include "cluster/cluster.h"
@@ -15,6 +16,7 @@ using cluster::ClusterSubscribers;
 using engine::Core;
 
 ClusterSubscribers SubscribersOn(Core& core, const cluster::SubscriberQuery& query) {
+  if (AsksForStats(query)) return StatsOn(core);
   return query.of_clients ? AskClients(core, query.names) : cluster::ListenersOn(core, query);
 }
 

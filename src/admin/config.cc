@@ -83,6 +83,7 @@ Result<Config> Change(Core& first, engine::Args pairs, const Certificates& certi
     }
   }
   if (before.log_level != after.value().log_level) SetLogLevel(after.value().log_level);
+  SetLogFormat(after.value().log_format);
   return after;
 }
 
@@ -341,21 +342,23 @@ constexpr std::string_view kConfigHelp[] = {
 constexpr Row kConfigRows[] = {
     Container("config", "2.0.0", "Reads and changes options", kConfigHelp),
     HelpRow("config|help", "5.0.0"),
-    Row("config|forget", ConfigForget, -3, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders,
-        "0.3.0", "parameter [parameter ...]",
+    Row("config|forget", ConfigForget, -3,
+        kAdmin | kNoscript | kLoading | kStale | kAsksLeaders | kAudited, "0.3.0",
+        "parameter [parameter ...]",
         "Drops the cluster's values of options, so that each node's file counts again",
         "O(N) for N options"),
     Row("config|get", ConfigGet, -3, kAdmin | kNoscript | kLoading | kStale, "2.0.0",
         "parameter [parameter ...]", "Reads the options whose names fit patterns",
         "O(N*M) for N patterns and M options"),
-    Row("config|set", ConfigSet, -4, kAdmin | kNoscript | kLoading | kStale, "2.0.0",
+    Row("config|set", ConfigSet, -4, kAdmin | kNoscript | kLoading | kStale | kAudited, "2.0.0",
         "parameter value [parameter value ...]",
         "Changes options; those that concern the data, at all nodes", "O(N) for N options")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     Row("config|resetstat", ConfigResetstat, 2, kAdmin | kNoscript | kLoading | kStale, "2.0.0", "",
         "Sets this node's counters back to zero", "O(1)"),
-    Row("config|rewrite", ConfigRewrite, 2, kAdmin | kNoscript | kLoading | kStale, "2.8.0", "",
-        "Saves the options in effect to this node's configuration file", "O(N) for N options"),
+    Row("config|rewrite", ConfigRewrite, 2, kAdmin | kNoscript | kLoading | kStale | kAudited,
+        "2.8.0", "", "Saves the options in effect to this node's configuration file",
+        "O(N) for N options"),
 };
 
 }  // namespace

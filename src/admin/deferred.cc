@@ -14,6 +14,7 @@ Deferred::Deferred(engine::SessionContext& ctx)
       db_(ctx.client.db),
       client_address_(ctx.client.address),
       client_name_(engine::ShownName(ctx.client.name)),
+      user_(ctx.client.user == nullptr ? ctx.client.acts_for : ctx.client.user->name()),
       begin_ns_(ctx.core.clock().MonotonicNs()) {
   ctx.accounts_itself = true;
 }
@@ -52,6 +53,7 @@ void Deferred::Finish(const std::function<void(resp::Writer&)>& write) {
   caller.protocol = protocol_;
   caller.address = client_address_;
   caller.name = client_name_;
+  caller.acl_user = user_;
   home_->CommandDone({command_, args_.args(), db_}, caller,
                      home_->clock().MonotonicNs() - begin_ns_, reply);
   home_->Deliver(address_, std::move(reply));

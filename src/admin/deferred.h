@@ -60,6 +60,7 @@ class Deferred {
   const uint32_t db_;
   const std::string client_address_;
   const std::string client_name_;
+  const std::string user_;
   const int64_t begin_ns_;
   std::shared_ptr<Line> behind_;  // while it has its turn
 };

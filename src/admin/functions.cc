@@ -507,20 +507,21 @@ constexpr Row kFunctionRows[] = {
     Container("function", "7.0.0", "Manages the cluster's libraries of Lua functions",
               kFunctionHelp),
     HelpRow("function|help", "7.0.0"),
-    Row("function|load", FunctionChange, -3, kNoscript | kWrite | kDenyOom | kNoMulti, "7.0.0",
-        "[REPLACE] function-code", "Installs a library at all nodes", "O(N) for N bytes of code")
+    Row("function|load", FunctionChange, -3, kNoscript | kWrite | kDenyOom | kNoMulti | kAudited,
+        "7.0.0", "[REPLACE] function-code", "Installs a library at all nodes",
+        "O(N) for N bytes of code")
         .OnMeta(ApplyFunctionLoad)
         .Tips(kChangeTips),
-    Row("function|delete", FunctionChange, 3, kNoscript | kWrite | kNoMulti, "7.0.0",
+    Row("function|delete", FunctionChange, 3, kNoscript | kWrite | kNoMulti | kAudited, "7.0.0",
         "library-name", "Drops a library at all nodes", "O(N) for N functions")
         .OnMeta(ApplyFunctionDelete)
         .Tips(kChangeTips),
-    Row("function|flush", FunctionChange, -2, kNoscript | kWrite | kNoMulti, "7.0.0",
+    Row("function|flush", FunctionChange, -2, kNoscript | kWrite | kNoMulti | kAudited, "7.0.0",
         "[ASYNC | SYNC]", "Drops every library at all nodes", "O(N) for N libraries")
         .OnMeta(ApplyFunctionFlush)
         .Tips(kChangeTips),
-    Row("function|restore", FunctionChange, -3, kNoscript | kWrite | kDenyOom | kNoMulti, "7.0.0",
-        "serialized-value [FLUSH | APPEND | REPLACE]",
+    Row("function|restore", FunctionChange, -3, kNoscript | kWrite | kDenyOom | kNoMulti | kAudited,
+        "7.0.0", "serialized-value [FLUSH | APPEND | REPLACE]",
         "Installs the libraries that FUNCTION DUMP has encoded", "O(N) for N bytes of code")
         .OnMeta(ApplyFunctionRestore)
         .Tips(kChangeTips),

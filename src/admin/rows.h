@@ -23,6 +23,7 @@ Rows ClusterShapeRows();    // cluster/cluster_shape.cc
 Rows ClusterSlotRows();     // cluster/cluster_slots.cc
 Rows ClusterUserRows();     // cluster/cluster_users.cc
 Rows ClusterCheckRows();    // cluster/cluster_check.cc
+Rows ClusterStatsRows();    // cluster/cluster_stats.cc
 Rows ReadyRows();           // cluster/ready.cc
 Rows ReplicaofRows();       // cluster/replicaof.cc
 Rows ReplicationRows();     // cluster/replication.cc

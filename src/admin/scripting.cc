@@ -177,7 +177,7 @@ constexpr Row kScriptingRows[] = {
     Row("script|exists", ScriptExists, -3, kNoscript, "2.6.0", "sha1 [sha1 ...]",
         "Says for each SHA-1 whether this node has its script", "O(N) for N scripts")
         .Tips("request_policy:all_shards response_policy:agg_logical_and"),
-    Row("script|flush", ScriptFlush, -2, kNoscript, "2.6.0", "[ASYNC | SYNC]",
+    Row("script|flush", ScriptFlush, -2, kNoscript | kAudited, "2.6.0", "[ASYNC | SYNC]",
         "Empties this node's cache of scripts", "O(N) for N scripts")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     Row("script|load", ScriptLoad, 3, kNoscript | kStale | kRunsAhead, "2.6.0", "script",

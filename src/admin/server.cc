@@ -84,8 +84,9 @@ constexpr Row kServerRows[] = {
     Row("module|list", ModuleList, 2, kAdmin | kNoscript, "4.0.0", "", "Lists the built-in modules",
         "O(1)")
         .Tips("nondeterministic_output_order"),
-    Row("shutdown", Shutdown, -1, kAdmin | kNoscript | kLoading | kStale | kNoMulti | kAllowBusy,
-        "1.0.0", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+    Row("shutdown", Shutdown, -1,
+        kAdmin | kNoscript | kLoading | kStale | kNoMulti | kAllowBusy | kAudited, "1.0.0",
+        "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
         "Stops this node; only databases in memory lose keys", "O(1); with SAVE, O(N) for N keys"),
     Row("lolwut", Lolwut, -1, kReadonly | kFast, "5.0.0", "[VERSION version]",
         "Draws a picture, with Holdfast's version", "")

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <span>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -66,7 +67,14 @@ std::string ChecksumLine(std::string_view text) {
 constexpr std::string_view kInMemory = ";memory=";
 
 std::string DatabasesText(const data::DatabaseMap& databases) {
-  std::string text = fmt::format("{};{}", fmt::join(databases.physical, ","), databases.next);
+  // As 0.3.0 reads it, where that is possible.
+  const data::DatabaseMap initial = data::DatabaseMap::Initial();
+  std::span<const uint32_t> physical = databases.physical;
+  if (std::equal(physical.begin() + data::kDefaultDatabases, physical.end(),
+                 initial.physical.begin() + data::kDefaultDatabases)) {
+    physical = physical.first(data::kDefaultDatabases);
+  }
+  std::string text = fmt::format("{};{}", fmt::join(physical, ","), databases.next);
   if (databases.in_memory != 0) text += fmt::format("{}{}", kInMemory, databases.in_memory);
   return text;
 }
@@ -81,10 +89,12 @@ bool ReadDatabases(std::string_view text, data::DatabaseMap* databases) {
     databases->in_memory = static_cast<uint32_t>(bits);
     text = text.substr(0, at);
   }
-  for (size_t i = 0; i <= databases->physical.size(); ++i) {
-    const bool is_last = i == databases->physical.size();
-    const size_t end =
-        is_last ? text.size() : text.find(i + 1 < databases->physical.size() ? ',' : ';');
+  const auto count = static_cast<size_t>(std::ranges::count(text, ',')) + 1;
+  if (count != data::kDefaultDatabases && count != data::kLogicalDatabases) return false;
+  databases->physical = data::DatabaseMap::Initial().physical;
+  for (size_t i = 0; i <= count; ++i) {
+    const bool is_last = i == count;
+    const size_t end = is_last ? text.size() : text.find(i + 1 < count ? ',' : ';');
     uint64_t number;
     if (end > text.size() || !ParseUint64(text.substr(0, end), &number) || number > UINT32_MAX) {
       return false;

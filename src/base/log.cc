@@ -1,5 +1,6 @@
 #include "base/log.h"
 
+#include <absl/strings/str_replace.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <spdlog/pattern_formatter.h>
@@ -11,26 +12,82 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/text_file.h"
 
 namespace holdfast {
 namespace {
 
 constexpr int64_t kComplainEveryMs = 60'000;
 
-spdlog::level::level_enum ToSpdlog(LogLevel level) {
-  switch (level) {
-    case LogLevel::kDebug:
-      return spdlog::level::trace;
-    case LogLevel::kVerbose:
-      return spdlog::level::debug;
-    case LogLevel::kNotice:
-      return spdlog::level::info;
-    case LogLevel::kWarning:
-      return spdlog::level::warn;
-    case LogLevel::kNothing:
-      return spdlog::level::off;
+// By LogLevel.
+constexpr std::string_view kLevelNames[] = {"debug", "verbose", "notice", "warning", "nothing"};
+constexpr std::string_view kLevelLetters = "TDIWO";
+
+std::atomic<LogFormat> log_format{LogFormat::kLegacy};
+
+// What clients, files and other machines have written may be in a line. It must neither begin a
+// line of its own, which looks like the server's, nor command the terminal of whoever reads the
+// log.
+std::string OneLine(std::string text) {
+  const auto is_control = [&text](size_t i) {
+    const auto is_second_set = [&text](size_t at) {  // C2 80 to C2 9F in UTF-8
+      return at + 1 < text.size() && text[at] == '\xc2' &&
+             (static_cast<unsigned char>(text[at + 1]) & 0xe0) == 0x80;
+    };
+    const auto byte = static_cast<unsigned char>(text[i]);
+    return (byte < ' ' && byte != '\t') || byte == 0x7f || is_second_set(i) ||
+           (i > 0 && is_second_set(i - 1));
+  };
+  size_t i = 0;
+  while (i < text.size() && !is_control(i)) ++i;
+  if (i == text.size()) return text;
+  std::string line = text.substr(0, i);
+  for (; i < text.size(); ++i) {
+    if (text[i] == '\n') {
+      line += "\\n";
+    } else if (is_control(i)) {
+      line += fmt::format("\\x{:02x}", static_cast<unsigned char>(text[i]));
+    } else {
+      line += text[i];
+    }
   }
-  return spdlog::level::info;
+  return line;
+}
+
+// A string of JSON. REQUIRES: it comes from OneLine.
+std::string QuotedForLog(const std::string& text) {
+  // Some readers end a line at the last two.
+  return '"' +
+         absl::StrReplaceAll(IsUtf8(text) ? text : OneLine(FromWindows1252(text)),
+                             {{"\\", "\\\\"},
+                              {"\"", "\\\""},
+                              {"\t", "\\t"},
+                              {"\u2028", "\\u2028"},
+                              {"\u2029", "\\u2029"}}) +
+         '"';
+}
+
+std::string FormatLine(std::string_view time, const RepeatedLines::Line& line) {
+  const LogFormat format = log_format.load(std::memory_order_relaxed);
+  const auto level = static_cast<size_t>(line.level);
+  std::string fields;
+  for (const auto& [name, value] : line.audit) {
+    fields += format == LogFormat::kJson ? fmt::format("\"{}\":{},", name, QuotedForLog(value))
+                                         : fmt::format("{}={} ", name, QuotedForLog(value));
+  }
+  if (format == LogFormat::kLegacy) {
+    return fmt::format("{} {} {} {}{}\n", time, ::getpid(),
+                       fields.empty() ? kLevelLetters[level] : 'A', fields, line.text);
+  }
+  const std::string_view name = fields.empty() ? kLevelNames[level] : "audit";
+  const std::string text = QuotedForLog(line.text);
+  if (format == LogFormat::kLogfmt) {
+    return fmt::format("timestamp={} pid={} level={} {}message={}\n", time, ::getpid(), name,
+                       fields, text);
+  }
+  return fmt::format(R"({{"timestamp":"{}","pid":{},"level":"{}",{}"message":{}}})", time,
+                     ::getpid(), name, fields, text) +
+         '\n';
 }
 
 // Where lines go, and how they look. Any thread.
@@ -51,10 +108,12 @@ class Output {
     return path_.empty() ? Status::Ok() : OpenFile();
   }
 
-  void Write(std::string_view kind, LogLevel level, std::string text) {
+  // `kind` empty: it repeats no other line.
+  void Write(std::string_view kind, RepeatedLines::Line line) {
     const std::lock_guard lock(mutex_);
+    if (kind.empty()) return WriteAll({line});
     std::vector<RepeatedLines::Line> lines;
-    repeated_.Take(SystemClock()->MonotonicMs(), kind, {level, std::move(text)}, &lines);
+    repeated_.Take(SystemClock()->MonotonicMs(), kind, std::move(line), &lines);
     WriteAll(lines);
   }
 
@@ -91,34 +150,35 @@ class Output {
       const int64_t now_ms = SystemClock()->MonotonicMs();
       if (!opened.ok() && now_ms >= complain_at_ms_) {
         complain_at_ms_ = now_ms + kComplainEveryMs;
-        WriteLine(LogLevel::kWarning, "the log stays in the file that was moved away: " +
-                                          std::string(opened.message()));
+        WriteLine({LogLevel::kWarning,
+                   OneLine("the log stays in the file that was moved away: " + opened.message())});
       }
     }
-    for (const RepeatedLines::Line& line : lines) WriteLine(line.level, line.text);
+    for (const RepeatedLines::Line& line : lines) WriteLine(line);
   }
 
-  void WriteLine(LogLevel level, const std::string& text) {
+  void WriteLine(const RepeatedLines::Line& line) {
     if (lost_ > 0) {
       const std::string lost = std::to_string(lost_) + " lines of this log were lost: " + why_lost_;
-      if (!WriteBytes(LogLevel::kWarning, lost)) {
+      if (!WriteBytes({LogLevel::kWarning, lost})) {
         ++lost_;
         return;
       }
       lost_ = 0;
     }
-    if (WriteBytes(level, text)) return;
+    if (WriteBytes(line)) return;
     ++lost_;
     why_lost_ = Status::FromErrno("write", errno).message();
   }
 
   // False, with errno, when the line isn't there as a whole.
-  bool WriteBytes(LogLevel level, const std::string& text) {
-    bytes_.clear();
-    formatter_.format(spdlog::details::log_msg("", ToSpdlog(level), text), bytes_);
+  bool WriteBytes(const RepeatedLines::Line& line) {
+    spdlog::memory_buf_t time;
+    time_format_.format(spdlog::details::log_msg("", spdlog::level::info, ""), time);
+    const std::string bytes = FormatLine({time.data(), time.size()}, line);
     size_t written = 0;
-    while (written < bytes_.size()) {
-      const ssize_t n = ::write(fd_, bytes_.data() + written, bytes_.size() - written);
+    while (written < bytes.size()) {
+      const ssize_t n = ::write(fd_, bytes.data() + written, bytes.size() - written);
       if (n >= 0) {
         written += static_cast<size_t>(n);
       } else if (errno != EINTR) {
@@ -132,8 +192,8 @@ class Output {
   std::string path_;  // empty: a standard stream
   int fd_ = STDERR_FILENO;
   RepeatedLines repeated_;
-  spdlog::pattern_formatter formatter_{"%Y-%m-%dT%H:%M:%S.%e%z %P %L %v"};
-  spdlog::memory_buf_t bytes_;
+  spdlog::pattern_formatter time_format_{"%Y-%m-%dT%H:%M:%S.%e%z", spdlog::pattern_time_type::local,
+                                         ""};
   uint64_t lost_ = 0;  // lines that could not be written
   std::string why_lost_;
   int64_t complain_at_ms_ = 0;
@@ -146,37 +206,18 @@ Output& TheOutput() {
 }
 
 std::atomic<LogLevel> least_level{LogLevel::kNotice};
+std::atomic<bool> logs_audit{false};
 
 // Of one line, which may have what clients have sent.
 constexpr size_t kMostBytes = 16 * 1024;
 
-// What clients, files and other machines have written may be in a line. It must neither begin a
-// line of its own, which looks like the server's, nor command the terminal of whoever reads the
-// log.
-std::string OneLine(std::string text) {
-  const auto is_control = [&text](size_t i) {
-    const auto is_second_set = [&text](size_t at) {  // C2 80 to C2 9F in UTF-8
-      return at + 1 < text.size() && text[at] == '\xc2' &&
-             (static_cast<unsigned char>(text[at + 1]) & 0xe0) == 0x80;
-    };
-    const auto byte = static_cast<unsigned char>(text[i]);
-    return (byte < ' ' && byte != '\t') || byte == 0x7f || is_second_set(i) ||
-           (i > 0 && is_second_set(i - 1));
-  };
-  size_t i = 0;
-  while (i < text.size() && !is_control(i)) ++i;
-  if (i == text.size()) return text;
-  std::string line = text.substr(0, i);
-  for (; i < text.size(); ++i) {
-    if (text[i] == '\n') {
-      line += "\\n";
-    } else if (is_control(i)) {
-      line += fmt::format("\\x{:02x}", static_cast<unsigned char>(text[i]));
-    } else {
-      line += text[i];
-    }
+std::string CutToOneLine(std::string text) {
+  if (text.size() > kMostBytes) {
+    const size_t more = text.size() - kMostBytes;
+    text.resize(kMostBytes);
+    text += "... (" + std::to_string(more) + " more bytes)";
   }
-  return line;
+  return OneLine(std::move(text));
 }
 
 }  // namespace
@@ -184,12 +225,23 @@ std::string OneLine(std::string text) {
 Status OpenLog(LogLevel level, const std::string& file) {
   RETURN_IF_ERROR(TheOutput().Open(file));
   SetLogLevel(level);
+  logs_audit = level != LogLevel::kNothing;
   return Status::Ok();
 }
 
 Status ReopenLog() { return TheOutput().Reopen(); }
 
 void SetLogLevel(LogLevel level) { least_level.store(level, std::memory_order_relaxed); }
+
+void SetLogFormat(LogFormat format) { log_format.store(format, std::memory_order_relaxed); }
+
+void LogAudit(std::string_view kind, LogFields fields, std::string text) {
+  if (!logs_audit) return;
+  for (auto& [name, value] : fields) value = CutToOneLine(std::move(value));
+  // No other kind has a line break, so no other line can take the place of this one.
+  TheOutput().Write(kind.empty() ? std::string() : '\n' + std::string(kind),
+                    {LogLevel::kNotice, CutToOneLine(std::move(text)), std::move(fields)});
+}
 
 void TickLog() { TheOutput().WriteLeftOut(/*all=*/false); }
 
@@ -200,15 +252,9 @@ namespace log_internal {
 bool Enabled(LogLevel level) { return level >= least_level.load(std::memory_order_relaxed); }
 
 void Write(LogLevel level, std::string_view kind, fmt::string_view format, fmt::format_args args) {
-  std::string text = fmt::vformat(format, args);
-  if (text.size() > kMostBytes) {
-    const size_t more = text.size() - kMostBytes;
-    text.resize(kMostBytes);
-    text += "... (" + std::to_string(more) + " more bytes)";
-  }
-  text = OneLine(std::move(text));
+  std::string text = CutToOneLine(fmt::vformat(format, args));
   const std::string own_kind = kind.empty() ? text : std::string(kind);
-  TheOutput().Write(own_kind, level, std::move(text));
+  TheOutput().Write(own_kind, {level, std::move(text)});
 }
 
 }  // namespace log_internal

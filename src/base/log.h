@@ -2,9 +2,9 @@
 //
 //   2026-03-01T14:05:09.123+01:00 4711 W no room on the disk of /data: …
 //
-// is the time with its offset from UTC, the process, the level and the text. A line that repeats is
-// written once a second, with the number of times. A file that was moved away or deleted is opened
-// anew by the next line.
+// is the time with its offset from UTC, the process, the level and the text; the other formats give
+// these names. A line that repeats is written once a second, with the number of times. A file that
+// was moved away or deleted is opened anew by the next line.
 #pragma once
 
 #include <spdlog/fmt/fmt.h>
@@ -19,9 +19,12 @@
 
 namespace holdfast {
 
+enum class LogFormat { kLegacy, kLogfmt, kJson };
+
 // Opens the log. `file` empty: standard output. The file is appended to.
 Status OpenLog(LogLevel level, const std::string& file);
 void SetLogLevel(LogLevel level);
+void SetLogFormat(LogFormat format);
 // Opens the file anew, by its name. It stays as it is when that fails, and with standard output.
 Status ReopenLog();
 // Writes repeated lines whose second is over; to be called every second or so. Any line does it,
@@ -69,6 +72,11 @@ template <typename... Args>
 void LogWarning(fmt::format_string<Args...> format, Args&&... args) {
   Log(LogLevel::kWarning, format, std::forward<Args>(args)...);
 }
+
+// Writes a line of the audit log. These have a level of their own, which no text of a client or
+// script can imitate. SetLogLevel doesn't stop them; only a log that was opened with kNothing has
+// none. `kind`: as for LogAlike; empty: the line is written however often it comes.
+void LogAudit(std::string_view kind, LogFields fields, std::string text);
 
 // Logs `why` as a warning, flushes and ends the process with exit code 1, without running
 // destructors: for failures after which going on could lose data (docs/pitfalls.md P40, P52).

@@ -87,5 +87,7 @@ inline constexpr uint16_t kProtocolWithTraces = 6;
 inline constexpr uint16_t kProtocolWithChecks = 6;
 // Zones may be standbys, or never lead (cluster/standby/roles.h).
 inline constexpr uint16_t kProtocolWithStandbys = 6;
+// There may be more than 16 databases, and users may be limited to some.
+inline constexpr uint16_t kProtocolWithMoreDatabases = 6;
 
 }  // namespace holdfast

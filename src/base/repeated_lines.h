@@ -8,17 +8,22 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace holdfast {
 
 enum class LogLevel { kDebug, kVerbose, kNotice, kWarning, kNothing };
 
+// Names, which are literals, and their values.
+using LogFields = std::vector<std::pair<std::string_view, std::string>>;
+
 class RepeatedLines {
  public:
   struct Line {
     LogLevel level = LogLevel::kNotice;
     std::string text;
+    LogFields audit = {};  // empty: it is no line of the audit log
   };
 
   // A line came; what is to be written now is added to `out`. `kind`: lines of the same kind repeat

@@ -35,7 +35,9 @@ ToldNode TellSelf(const engine::Client& client) {
   NodeRecord record;
   record.state = NodeState::kMember;
   record.client_address = announced.empty() ? client.local_address : announced;
-  if (announced.empty() && client.by_http) {
+  if (announced.empty() && net::IsSocketPath(client.local_address)) {
+    record.client_address = Cluster::ClientAddress(core.config());
+  } else if (announced.empty() && client.by_http) {
     const int64_t port = core.config().port != 0 ? core.config().port : core.config().tls_port;
     const std::string& address = client.local_address;
     record.client_address = address.substr(0, address.rfind(':') + 1) + std::to_string(port);

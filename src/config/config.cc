@@ -83,7 +83,7 @@ Status ParseEnum(const Option& option, std::string_view text, Enum* value) {
   bool yes;
   const std::string_view known = !ReadYesNo(text, &yes) ? text : yes ? "yes" : "no";
   for (size_t i = 0; i < option.choices.size(); i++) {
-    if (EqualsIgnoreCase(known, option.choices[i])) {
+    if (EqualsIgnoreCase(known, option.choices[i]) || EqualsIgnoreCase(text, option.choices[i])) {
       *value = static_cast<Enum>(i);
       return Status::Ok();
     }

@@ -57,6 +57,9 @@ enum class TlsAuthClients {
   kOptional,  // none, or a good one
 };
 
+// Which name in a client's certificate logs it in.
+enum class TlsUserName { kCommonName, kUri, kOff };
+
 // Kinds of connections, each with a limit of its own for output buffers; the index into
 // Config::output_limits.
 enum class ClientClass { kNormal, kReplica, kPubsub };
@@ -78,17 +81,17 @@ inline constexpr uint64_t kOutputBufferCeiling = 1ULL << 30;
 inline constexpr uint64_t kMostRequestChanges = 2000ULL << 20;
 inline constexpr uint64_t kFreeOutputBytes = 16 << 10;
 
-inline constexpr int kDatabases = 16;
-
 // The typed values. A copy is cheap enough for every core to keep its own; a change of options
 // makes a new Config, which is sent to the cores.
 struct Config {
   Config();  // every option at its default
 
   // Network
-  int64_t port = 0;                        // 0: none, with a tls_port
+  int64_t port = 0;                        // 0: none
   std::vector<std::string> bind;           // addresses or names, at least one
   std::vector<std::string> bind_if_there;  // those of them that the machine may lack ("-::1")
+  std::string unixsocket;                  // empty: none
+  uint32_t unixsocket_mode = 0;            // 0: as the umask says
   int64_t tcp_backlog = 0;
   int64_t tcp_keepalive_s = 0;  // 0: off
   int64_t timeout_s = 0;        // idle clients are closed after it; 0: never
@@ -122,6 +125,7 @@ struct Config {
   std::string tls_ca_cert_file;
   std::string tls_ca_cert_dir;
   TlsAuthClients tls_auth_clients = TlsAuthClients::kYes;
+  TlsUserName tls_auth_clients_user = TlsUserName::kOff;
   std::string tls_protocols;
   std::string tls_ciphers;
   std::string tls_ciphersuites;
@@ -141,6 +145,7 @@ struct Config {
 
   // Data and threads
   std::string dir;
+  int64_t databases = 0;
   int64_t cores = 0;  // 0: as many as the process may use CPUs
   int64_t partitions = 0;
   Durability durability = Durability::kFsync;
@@ -232,6 +237,7 @@ struct Config {
 
   // Watching the server
   LogLevel log_level = LogLevel::kNotice;
+  LogFormat log_format = LogFormat::kLegacy;
   std::string log_file;                // empty: standard output
   std::string pidfile;                 // empty: none
   int64_t slowlog_slower_than_us = 0;  // 0: every command; -1: none
@@ -256,6 +262,7 @@ struct Config {
 
   // Whether an address of `bind` is left out on a machine that doesn't have it.
   bool MayLack(const std::string& address) const;
+  bool HasClientPort() const { return port != 0 || tls_port != 0; }
   // Something of this node is encrypted.
   bool UsesTls() const {
     return tls_port != 0 || tls_cluster || tls_replication || (http_port != 0 && http_tls) ||
@@ -324,7 +331,8 @@ struct Option {
   std::span<const std::string_view> choices = {};  // kEnum: in the order of the enum's values
   std::variant<bool Config::*, int64_t Config::*, uint64_t Config::*, std::string Config::*,
                Durability Config::*, MaxmemoryPolicy Config::*, LogLevel Config::*, Reads Config::*,
-               TlsAuthClients Config::*, LogWriter Config::*, SpecialField>
+               TlsAuthClients Config::*, TlsUserName Config::*, LogWriter Config::*,
+               LogFormat Config::*, SpecialField>
       field;
 };
 

@@ -4,6 +4,7 @@
 #include <absl/strings/strip.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cstdio>
 
 #include "access/acl_rules.h"
@@ -130,6 +131,20 @@ Status SetHttpBind(Config* config, std::string_view value) {
 }
 
 std::string GetHttpBind(const Config& config) { return absl::StrJoin(config.http_bind, " "); }
+
+Status SetUnixsocketperm(Config* config, std::string_view value) {
+  uint32_t mode = 0;
+  const auto [end, error] = std::from_chars(value.begin(), value.end(), mode, 8);
+  if (error != std::errc() || end != value.end() || mode > 0777) {
+    return Status::InvalidArgument("argument must be a mode in octal, from 0 to 777");
+  }
+  config->unixsocket_mode = mode;
+  return Status::Ok();
+}
+
+std::string GetUnixsocketperm(const Config& config) {
+  return fmt::format("{:o}", config.unixsocket_mode);
+}
 
 Status SetEtcdAnnounce(Config* config, std::string_view text) {
   absl::string_view address(text.data(), text.size());

@@ -5,6 +5,7 @@
 
 #include "config/config.h"
 #include "config/config_values.h"
+#include "data/store/record.h"
 
 namespace holdfast::engine {
 namespace {
@@ -16,10 +17,12 @@ constexpr std::string_view kDurabilities[] = {"fsync", "os"};
 constexpr std::string_view kLogWriters[] = {"auto", "thread", "core"};
 constexpr std::string_view kReads[] = {"quorum", "lease", "local"};
 constexpr std::string_view kTlsAuths[] = {"yes", "no", "optional"};
+constexpr std::string_view kTlsUserNames[] = {"CN", "URI", "off"};
 constexpr std::string_view kMemoryPolicies[] = {"volatile-lru",   "volatile-lfu", "volatile-random",
                                                 "volatile-ttl",   "allkeys-lru",  "allkeys-lfu",
                                                 "allkeys-random", "noeviction",   "same"};
 constexpr auto kPolicies = std::span(kMemoryPolicies).first<std::size(kMemoryPolicies) - 1>();
+constexpr std::string_view kLogFormats[] = {"legacy", "logfmt", "json"};
 constexpr std::string_view kLogLevels[] = {"debug", "verbose", "notice", "warning", "nothing"};
 
 // --- values that follow from others or never change ---------------------------------------------
@@ -27,7 +30,6 @@ constexpr std::string_view kLogLevels[] = {"debug", "verbose", "notice", "warnin
 std::string GetAppendfsync(const Config& config) {
   return config.durability == Durability::kFsync ? "always" : "no";
 }
-std::string GetDatabases(const Config&) { return std::to_string(kDatabases); }
 std::string GetYes(const Config&) { return "yes"; }
 std::string GetNo(const Config&) { return "no"; }
 std::string GetEmpty(const Config&) { return ""; }
@@ -52,7 +54,7 @@ constexpr std::string_view kRedis = "Redis's own";
 // clang-format off
 constexpr Option kOptions[] = {
     {.section = kNetwork, .name = "port", .type = OptionType::kInteger, .default_value = "6379",
-     .meaning = "The TCP port for clients; 0: none, when there is a tls-port.",
+     .meaning = "The TCP port for clients; 0: none, when there is a tls-port or a unixsocket.",
      .flags = kRuntime | kListener, .min = 0, .max = 65535, .field = &Config::port},
     {.section = kNetwork, .name = "bind", .type = OptionType::kSpecial,
      .default_value = "127.0.0.1",
@@ -61,6 +63,14 @@ constexpr Option kOptions[] = {
                 "it. A name is looked up once, at the start. Set requirepass before listening "
                 "on anything but the own machine.",
      .flags = kRuntime | kListener | kList, .field = SpecialField{SetBind, GetBind}},
+    {.section = kNetwork, .name = "unixsocket", .type = OptionType::kString, .default_value = "",
+     .meaning = "The path of a Unix socket for clients on this machine; empty: none.",
+     .field = &Config::unixsocket},
+    {.section = kNetwork, .name = "unixsocketperm", .type = OptionType::kSpecial,
+     .default_value = "0",
+     .meaning = "Its mode in octal, such as 770: clients need the right to write to it. 0: as the "
+                "umask says.",
+     .field = SpecialField{SetUnixsocketperm, GetUnixsocketperm}},
     {.section = kNetwork, .name = "requirepass", .type = OptionType::kString, .default_value = "",
      .meaning = "The password that clients must give by AUTH or HELLO; empty: none.",
      .flags = kRuntime | kSecret, .field = &Config::requirepass},
@@ -162,6 +172,11 @@ constexpr Option kOptions[] = {
      .meaning = "Whether clients must show a certificate of the CA: yes, no, or optional: they may "
                 "have none.",
      .flags = kRuntime | kTls, .choices = kTlsAuths, .field = &Config::tls_auth_clients},
+    {.section = kEncryption, .name = "tls-auth-clients-user", .type = OptionType::kEnum,
+     .default_value = "off",
+     .meaning = "Which name in a client's certificate logs it in as the user of that name, at "
+                "tls-port and etcd-port: CN, the common name; URI, an alternative name; or off.",
+     .flags = kRuntime, .choices = kTlsUserNames, .field = &Config::tls_auth_clients_user},
     {.section = kEncryption, .name = "tls-cluster", .type = OptionType::kBool,
      .default_value = "no",
      .meaning = "Whether nodes talk to each other by TLS, on the same cluster-port. Each must show a "
@@ -246,6 +261,9 @@ constexpr Option kOptions[] = {
     {.section = kData, .name = "dir", .type = OptionType::kSpecial, .default_value = "./data",
      .meaning = "The data directory; created when it doesn't exist.",
      .field = SpecialField{SetDir, GetDir}},
+    {.section = kData, .name = "databases", .type = OptionType::kInteger, .default_value = "16",
+     .meaning = "How many databases SELECT can choose from, 16 to 32. Give all nodes the same.",
+     .min = data::kDefaultDatabases, .max = data::kLogicalDatabases, .field = &Config::databases},
     {.section = kData, .name = "cores", .type = OptionType::kInteger, .default_value = "0",
      .unit = "threads",
      .meaning = "Threads that execute commands; 0: one for each CPU, and no more than a container "
@@ -679,6 +697,10 @@ constexpr Option kOptions[] = {
      .default_value = "notice",
      .meaning = "The least important messages to log: debug, verbose, notice, warning or nothing.",
      .flags = kRuntime, .choices = kLogLevels, .field = &Config::log_level},
+    {.section = kWatching, .name = "log-format", .type = OptionType::kEnum,
+     .default_value = "legacy",
+     .meaning = "The form of its lines: legacy, which is plain text, logfmt or json.",
+     .flags = kRuntime, .choices = kLogFormats, .field = &Config::log_format},
     {.section = kWatching, .name = "log-file", .alias = "logfile", .type = OptionType::kString,
      .default_value = "",
      .meaning = "The file to log to, appended; empty: standard output.",
@@ -719,9 +741,6 @@ constexpr Option kOptions[] = {
 
     // What these say is shown when somebody asks for another value at the start. Those with kRuntime
     // are kept for tools that set them.
-    {.section = kRedis, .name = "databases", .type = OptionType::kSpecial, .default_value = "16",
-     .meaning = "There are always 16.",
-     .flags = kRedisOnly, .field = SpecialField{nullptr, GetDatabases}},
     {.section = kRedis, .name = "appendonly", .type = OptionType::kSpecial, .default_value = "yes",
      .meaning = "Every write goes to the log; durability: os leaves out the wait for the disk.",
      .flags = kRedisOnly, .field = SpecialField{nullptr, GetYes}},

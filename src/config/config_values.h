@@ -23,6 +23,8 @@ std::vector<std::string_view> SplitWords(std::string_view text);
 // ---- config_special.cc: options as SpecialField has them.
 Status SetBind(Config* config, std::string_view value);
 std::string GetBind(const Config& config);
+Status SetUnixsocketperm(Config* config, std::string_view value);
+std::string GetUnixsocketperm(const Config& config);
 Status SetEtcdAnnounce(Config* config, std::string_view text);
 std::string GetEtcdAnnounce(const Config& config);
 Status SetEtcdKeyspaces(Config* config, std::string_view text);

@@ -21,9 +21,10 @@ constexpr Absent kAbsent[] = {
     {"io-threads io-threads-do-reads server-cpulist bio-cpulist aof-rewrite-cpulist "
      "bgsave-cpulist events-per-io-thread",
      "use cores"},
-    {"unixsocket unixsocketperm unixsocketgroup bind-source-addr socket-mark-id mptcp rdma-bind "
+    {"unixsocketgroup", "the socket gets the group of a directory with the setgid bit (chmod g+s)"},
+    {"bind-source-addr socket-mark-id mptcp rdma-bind "
      "rdma-port rdma-rx-size rdma-completion-vector",
-     "clients connect by TCP: use bind and port"},
+     "use bind and port, or unixsocket"},
     {"cluster-enabled cluster-config-file cluster-node-timeout cluster-announce-ip "
      "cluster-announce-port cluster-announce-tls-port cluster-announce-bus-port "
      "cluster-announce-hostname cluster-announce-human-nodename cluster-migration-barrier "
@@ -79,11 +80,10 @@ constexpr Absent kAbsent[] = {
      "commandlog-reply-larger-than commandlog-large-request-max-len commandlog-large-reply-max-len",
      "only slow commands are kept, with up to 32 arguments of 128 bytes"},
     {"key-memory-histograms", "use INFO keysizes"},
-    {"log-format log-timestamp-format", "the log has one format"},
+    {"log-timestamp-format", "times in the log are in ISO 8601"},
     {"hide-user-data-from-log", "nothing in the log is hidden: restrict who reads it"},
     {"availability-zone", "use zone, which also decides where the copies are"},
     {"tls-auto-reload-interval", "send SIGHUP when certificates have changed"},
-    {"tls-auth-clients-user", "a certificate names no user: clients log in by AUTH", "off"},
     {"import-mode", "keys expire and are evicted during an import, too", "no"}};
 
 // What people bring along from an etcd, as flags or in its file.

@@ -22,7 +22,7 @@ Status Keyspace::CheckDatabases(std::string_view encoded) const {
   RETURN_IF_ERROR(ParseDatabaseMap(encoded, &map));
   if (map.next < map_.next) return Status::Corruption("databases of an earlier time");
   for (const uint32_t physical : map.physical) {
-    if (physical < map_.next && !map_.IsLive(physical)) {
+    if (map_.WasIssued(physical) && !map_.IsLive(physical)) {
       return Status::Corruption("a database that was flushed comes back");
     }
   }

@@ -106,6 +106,8 @@ class SessionKeys {
   }
   SessionId SessionOf(const Object* object) const { return session_of_.at(object); }
   size_t size() const { return session_of_.size(); }
+  // Pairs of a key and its session, in no order.
+  const absl::flat_hash_map<const Object*, SessionId>& all() const { return session_of_; }
 
   // Of all whose ids match this one.
   size_t CountOf(const SessionId& session) const {

@@ -214,7 +214,7 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
   }
   constexpr size_t kUsualCommands = 4;
   client->queued.reserve(kUsualCommands);
-  client->queued.push_back({&command, OwnedArgs(args)});
+  client->queued.push_back({&command, OwnedArgs(args), client->next_db()});
   client->queued_bytes += client->queued.back().args.MemoryBytes();
   client->queued_may_write |= RequestMayWrite(client->core, command, args);
   client->replies.Begin(nullptr)->append("+QUEUED\r\n");

@@ -27,7 +27,6 @@ namespace {
 // client's core afterwards, while the reply is put together (ReplyTransaction).
 struct TransactionRequest {
   std::vector<QueuedCommand> queued;
-  std::vector<uint32_t> dbs;
   std::vector<WatchedKey> watched;
   uint64_t slot = 0;  // the place of the reply, if the client has gone on
 
@@ -37,9 +36,8 @@ struct TransactionRequest {
   std::vector<Request> DataRequests() const {
     std::vector<Request> requests;
     requests.reserve(queued.size());
-    for (size_t i = 0; i < queued.size(); ++i) {
-      if (!RunsOnPartition(queued[i])) continue;
-      requests.push_back({queued[i].command, queued[i].args.args(), dbs[i]});
+    for (const QueuedCommand& one : queued) {
+      if (RunsOnPartition(one)) requests.push_back(one.request());
     }
     return requests;
   }
@@ -48,24 +46,17 @@ struct TransactionRequest {
 // Without a line in ACL LOG, which it gets when it is refused.
 bool MayRun(const Client& client, const QueuedCommand& queued) {
   return client.unrestricted || client.user == nullptr ||
-         CheckAcl(*client.user, *queued.command, queued.args.args()).allowed();
+         CheckAcl(*client.user, queued.request()).allowed();
 }
 
-// The database that each queued command runs in: SELECT changes it for those behind it.
-std::vector<uint32_t> DatabasesOf(const Client& client, const std::vector<QueuedCommand>& queued) {
-  std::vector<uint32_t> dbs;
-  dbs.reserve(queued.size());
+// A SELECT that the user may not run any more changes nothing for the commands after it.
+void SetDatabases(const Client& client, std::vector<QueuedCommand>* queued) {
   uint32_t db = client.db;
-  for (const QueuedCommand& command : queued) {
-    dbs.push_back(db);
-    int64_t wanted;
-    if (command.command->name == "select" && command.args.args().size() == 2 &&
-        ParseInt64(command.args.args()[1], &wanted) && wanted >= 0 &&
-        wanted < static_cast<int64_t>(data::kLogicalDatabases) && MayRun(client, command)) {
-      db = static_cast<uint32_t>(wanted);
-    }
+  for (QueuedCommand& command : *queued) {
+    command.db = db;
+    const uint32_t after = client.DatabaseAfter(command);
+    if (after != db && MayRun(client, command)) db = after;
   }
-  return dbs;
 }
 
 // The reply to EXEC, when no command of it runs on the client's core.
@@ -116,8 +107,8 @@ void ReplyTransaction(Client* client, const TransactionRequest& transaction, Par
     std::string refusal = queued.refusal;
     // AUTH in front of it may have changed the client's user.
     if (queued.command->route == Route::kSession) {
-      refusal =
-          client->core->access().WhyRefusedAtExec(client, *queued.command, queued.args.args());
+      refusal = client->core->access().WhyRefusedAtExec(
+          client, {queued.command, queued.args.args(), client->db});
     }
     if (!refusal.empty()) {
       resp::Writer(client->replies.Begin(nullptr), client->protocol).Error(refusal);
@@ -252,8 +243,7 @@ bool JudgeQueued(Client* client, TransactionRequest* transaction) {
   for (QueuedCommand& queued : transaction->queued) {
     if (queued.command->has(kRunsAhead) && MayRun(*client, queued)) RunAhead(client, queued);
     if (client->unrestricted || queued.command->route == Route::kSession) continue;
-    queued.refusal =
-        client->core->access().WhyRefusedAtExec(client, *queued.command, queued.args.args());
+    queued.refusal = client->core->access().WhyRefusedAtExec(client, queued.request());
     if (queued.refusal.empty() || !queued.command->has(kGuard)) continue;
     client->core->forwarding().Unwatch(std::move(transaction->watched));
     ReplyRefused(client, queued.refusal);
@@ -275,10 +265,9 @@ std::shared_ptr<Operation> OperationOf(const Client& client,
   PeerRequest& request = operation->request;
   if (once != nullptr) request.once = *once;
   request.commands.reserve(transaction->queued.size());
-  for (size_t i = 0; i < transaction->queued.size(); ++i) {
-    QueuedCommand& queued = transaction->queued[i];
+  for (QueuedCommand& queued : transaction->queued) {
     if (!TransactionRequest::RunsOnPartition(queued)) continue;
-    request.commands.push_back({queued.command, transaction->dbs[i], std::move(queued.args)});
+    request.commands.push_back({queued.command, queued.db, std::move(queued.args)});
   }
   request.watched = std::move(transaction->watched);
   operation->answer = [home = client.core, id = client.id, transaction,
@@ -379,7 +368,7 @@ void RunMultiPartitionExec(Client* client, const Command& exec,
 void RunTransaction(Client* client, const Command& exec) {
   auto transaction = std::make_shared<TransactionRequest>();
   transaction->queued = std::move(client->queued);
-  transaction->dbs = DatabasesOf(*client, transaction->queued);
+  SetDatabases(*client, &transaction->queued);
   transaction->watched = std::move(client->watched);
   client->watched.clear();
   Destination where = std::move(client->queued_at);

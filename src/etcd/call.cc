@@ -196,6 +196,11 @@ void Call::Ask(std::vector<std::string> command, Replied done, bool hears_errors
   });
 }
 
+void Call::NameCaller() {
+  client_.address = connection_->address;
+  client_.acts_for = user_->name();
+}
+
 void Call::AwaitRoom(Room* room, absl::AnyInvocable<void()> read) {
   room_ = room;
   room->TryEnter() ? read() : void(ticket_ = room->Await(std::move(read)));

@@ -100,6 +100,8 @@ class Call : public std::enable_shared_from_this<Call> {
   // Runs a command on the keyspace, which is made first if need be. An error finishes the call,
   // unless `hears_errors`. Nothing follows once the call is finished.
   void Ask(std::vector<std::string> command, Replied done, bool hears_errors = false);
+  // Has the audit log name the call's user and address for what it asks from now on.
+  void NameCaller();
   // `task`, unless the call is finished or gone by then.
   template <typename Task>
   auto WhileAlive(Task task) {

@@ -50,9 +50,17 @@ Connection::~Connection() {
   core->engine().ReleaseClient();
 }
 
+bool Connection::LoginMatters(std::string_view user_name) const {
+  const engine::AclUser& anybody = *core->access().users().default_user();
+  return !anybody.LetsAnybodyIn() || !anybody.unrestricted() ||
+         core->config().etcd_keyspaces.contains(user_name);
+}
+
 Error Connection::FindUser(const std::string& token, engine::AclUserPtr* found) {
   const engine::AclUsers& users = core->access().users();
   if (token.empty()) {
+    *found = core->access().FirstUserOf(certificate_names_);
+    if (*found != nullptr && LoginMatters((*found)->name())) return {};
     *found = users.default_user()->LetsAnybodyIn() ? users.default_user() : nullptr;
     return *found == nullptr ? kNoUserName : Error();
   }
@@ -154,7 +162,12 @@ void Connection::Close(std::string_view why) {
   socket_.Close();
 }
 
-void Connection::OnEncrypted() { ++core->stats()->tls_connections; }
+void Connection::OnEncrypted() {
+  ++core->stats()->tls_connections;
+  certificate_names_ = core->access().NamesIn(*socket_.tls());
+  // Only to log a failure: each call looks its user up.
+  core->access().VerifyCertificate(*this, *socket_.tls());
+}
 
 void Connection::OnClosed(net::CloseReason reason) {
   const net::TlsStream* const tls = socket_.tls();

@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/client/client.h"
 #include "etcd/errors.h"
@@ -36,7 +37,10 @@ class Connection final : public engine::Client, public net::ConnectionHandler {
   bool is_ending() const { return is_ending_ || close_after_reply; }
   void Add(Call* call) { calls_.insert(call); }
   void Remove(Call* call) { calls_.erase(call); }
-  // The user of a token, or the default user without one.
+  // Whether a login as this user counts. As in etcd it doesn't while authentication is off, unless
+  // the default user has fewer rights or other keys.
+  bool LoginMatters(std::string_view user_name) const;
+  // The user of a token. Without one, that of the certificate, or else the default user.
   Error FindUser(const std::string& token, engine::AclUserPtr* found);
   // A call has begun. `of`: its user, or null.
   void NoteCall(const engine::AclUserPtr& of);
@@ -74,6 +78,7 @@ class Connection final : public engine::Client, public net::ConnectionHandler {
   // The last token that was right, and for which rules of its user.
   std::string token_;
   engine::AclUserPtr token_user_;
+  std::vector<std::string> certificate_names_;
   absl::flat_hash_set<Call*> calls_;
   std::unique_ptr<Wire> wire_;
 };

@@ -28,7 +28,7 @@ bool Allows(const Call& call, std::string_view command, const data::NameRange* n
     row = table.FindSubcommand(*row, args.emplace_back(command.substr(bar + 1)));
   }
   const auto allows = [&](const engine::AclSelector& selector) {
-    if (!selector.AllowsCommand(*row, args)) return false;
+    if (!CheckCommand(selector, {row, args, 0}).allowed()) return false;
     if (names == nullptr) return true;
     return names->to == names->from + '\0' ? selector.AllowsKey(names->from, access)
                                            : selector.AllowsPrefix(CommonPrefix(*names), access);

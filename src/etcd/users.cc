@@ -66,6 +66,7 @@ void RunAll(Call& call, std::vector<Words> commands) {
   if (commands.empty()) return AnswerAsOfOwnCopy(call, pb::Done());
   Words first = std::move(commands.front());
   commands.erase(commands.begin());
+  call.NameCaller();
   call.Ask(std::move(first), [&call, commands = std::move(commands)](const resp::Reply&) mutable {
     call.has_written = true;
     RunAll(call, std::move(commands));
@@ -77,8 +78,7 @@ void RunAll(Call& call, std::vector<Words> commands) {
 void Authenticate(Call& call, pb::Named& request) {
   // Clients go on without a token then, unless that would give them less or other keys.
   const bool is_known = UsersOf(call).Find(request.name()) != nullptr;
-  const bool matters = !UsersOf(call).default_user()->unrestricted() ||
-                       call.core().config().etcd_keyspaces.contains(request.name());
+  const bool matters = call.connection().LoginMatters(request.name());
   if (!IsAuthOn(call) && !(is_known && matters)) return call.Finish(kAuthIsOff);
   if (request.name().size() + request.password().size() > kLongestLogin)
     return call.Finish(kTooLarge);

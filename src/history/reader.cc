@@ -179,7 +179,7 @@ bool Reader::IsAllowed() {
   }
   if (client_->unrestricted || client_->user == allowed_) return true;
   allowed_ = client_->user;
-  const engine::AclVerdict verdict = engine::CheckAcl(*allowed_, command_, args_.args());
+  const engine::AclVerdict verdict = engine::CheckAcl(*allowed_, {&command_, args_.args(), db_});
   if (!verdict.allowed()) Fail(engine::NoPermission(verdict, command_, allowed_->name()));
   return verdict.allowed();
 }

@@ -17,6 +17,8 @@
 
 EMBED(holdfast_console_page, "src/http/console/page.html");
 EMBED(holdfast_console_style, "src/http/console/style.css");
+EMBED(holdfast_console_cluster, "src/http/console/cluster.js");
+EMBED(holdfast_console_locks, "src/http/console/locks.js");
 EMBED(holdfast_console_histories, "src/http/console/histories.js");
 EMBED(holdfast_console_partitions, "src/http/console/partitions.js");
 EMBED(holdfast_console_script, "src/http/console/script.js");
@@ -25,8 +27,8 @@ namespace holdfast::http {
 namespace {
 
 std::string ConsoleScript() {
-  return std::string(holdfast_console_histories) + holdfast_console_partitions +
-         holdfast_console_script;
+  return std::string(holdfast_console_histories) + holdfast_console_cluster +
+         holdfast_console_locks + holdfast_console_partitions + holdfast_console_script;
 }
 
 // Nothing runs in the page but this script, and it gets nothing from elsewhere, whatever clients

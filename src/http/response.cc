@@ -66,15 +66,16 @@ bool Send(const Request& request, Response response, bool keeps, Stream* stream)
     response.body = Zipped(std::move(response.body));
     response.AddHeader("Content-Encoding", "gzip");
   }
-  stream->Write(absl::StrCat("HTTP/1.1 ", response.status, " ",
-                             std::string(net::HttpStatusText(response.status)),
-                             "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n",
-                             response.headers, "Content-Type: "));
+  stream->Write(absl::StrCat(
+      "HTTP/1.1 ", response.status, " ", std::string(net::HttpStatusText(response.status)),
+      "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n", response.headers));
   if (has_events) {
-    stream->Write("text/event-stream\r\nX-Accel-Buffering: no\r\n");  // else nginx collects them
-  } else {
-    stream->Write(response.type);
-    stream->Write(absl::StrCat("\r\nContent-Length: ", response.body.size(), "\r\n"));
+    stream->Write("Content-Type: text/event-stream\r\nX-Accel-Buffering: no\r\n");  // else nginx
+                                                                                    // collects them
+  } else if (response.status != 204 && response.status != 304) {
+    if (!response.type.empty())
+      stream->Write(absl::StrCat("Content-Type: ", std::string(response.type), "\r\n"));
+    stream->Write(absl::StrCat("Content-Length: ", response.body.size(), "\r\n"));
   }
   if (in_chunks) stream->Write("Transfer-Encoding: chunked\r\n");
   if (!keeps) stream->Write("Connection: close\r\n");

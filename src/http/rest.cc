@@ -16,6 +16,7 @@
 #include "engine/engine.h"
 #include "http/answer.h"
 #include "http/json_commands.h"
+#include "http/key_request.h"
 #include "net/address.h"
 #include "request/command.h"
 
@@ -320,6 +321,13 @@ void Rest::Answer(const Request& request, std::string_view body, Stream* stream,
   }
   // Not 408, which tells programs to send it again.
   AnswerError(504, "INDOUBT " + run.message() + ": it may have been done", response);
+}
+
+void Rest::AnswerKey(const Request& request, std::string_view body, Stream* stream,
+                     Response* response) const {
+  KeyRequest key(request, thread_link.get(), {options_.timeout_ms, options_.max_body_bytes},
+                 &budget_, stream, response);
+  if (!key.Answer(body)) thread_link.reset();
 }
 
 void Rest::Subscribe(const Request& request, Stream* stream, Response* response) const {

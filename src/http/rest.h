@@ -4,8 +4,9 @@
 //   GET | POST /set/key/value?EX=100          ──▶ the same
 //   POST /subscribe/… | /psubscribe/…         ──▶ Admit ──▶ Subscribe: events until somebody leaves
 //   GET /changes/…                            ──▶ Admit ──▶ FollowChanges: the same
+//   GET | HEAD | PUT | DELETE /kv/key         ──▶ Admit ──▶ AnswerKey
 //
-// PUT is the same as POST.
+// Except at /kv, PUT is the same as POST.
 //
 // A connection keeps its Link from one request to the next, as long as these come with the same
 // token and leave nothing behind, such as a chosen database.
@@ -62,6 +63,8 @@ class Rest {
   // REQUIRES: Admit has let this request in.
   void Answer(const Request& request, std::string_view body, Stream* stream,
               Response* response) const;
+  void AnswerKey(const Request& request, std::string_view body, Stream* stream,
+                 Response* response) const;
   void Subscribe(const Request& request, Stream* stream, Response* response) const;
   void FollowChanges(const Request& request, Stream* stream, Response* response) const;
   // The connection of this thread is over.

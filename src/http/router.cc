@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "http/answer.h"
 #include "http/body_decoder.h"
+#include "http/key_request.h"
 
 namespace holdfast::http {
 
@@ -28,6 +29,7 @@ bool Router::Answer(Stream* stream) const {
 
 void Router::Route(RequestReader* reader, Stream* stream, Response* response) const {
   const Request& request = reader->request();
+  if (request.target.starts_with(KeyRequest::kPath)) return RouteKey(reader, stream, response);
   const auto page = std::ranges::find(pages_, request.path, &Page::path);
   const bool is_page = page != pages_.end();
   const bool gets = request.method == "GET";
@@ -53,6 +55,18 @@ void Router::Route(RequestReader* reader, Stream* stream, Response* response) co
     response->AddHeader("Allow", is_rest ? "POST, PUT" : "GET, HEAD");
     AnswerError(405, is_rest ? "ERR commands come by POST" : "ERR this page is for GET", response);
   }
+}
+
+void Router::RouteKey(RequestReader* reader, Stream* stream, Response* response) const {
+  const Request& request = reader->request();
+  const std::string_view method = request.method;
+  if (method != "GET" && method != "HEAD" && method != "PUT" && method != "DELETE") {
+    response->AddHeader("Allow", "GET, HEAD, PUT, DELETE");
+    return AnswerError(405, "ERR a key takes GET, HEAD, PUT and DELETE", response);
+  }
+  if (!rest_->Admit(request, stream, response)) return;
+  method == "PUT" ? AnswerPost(reader, stream, response)
+                  : rest_->AnswerKey(request, {}, stream, response);
 }
 
 void Router::AnswerPost(RequestReader* reader, Stream* stream, Response* response) const {
@@ -82,6 +96,8 @@ void Router::AnswerPost(RequestReader* reader, Stream* stream, Response* respons
   }
   if (!is_read) return;
   if (!is_whole) return AnswerError(400, "ERR the compressed body is cut off", response);
+  if (request.target.starts_with(KeyRequest::kPath))
+    return rest_->AnswerKey(request, body, stream, response);
   rest_->Answer(request, body, stream, response);
 }
 

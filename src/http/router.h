@@ -29,6 +29,7 @@ class Router {
 
  private:
   void Route(RequestReader* reader, Stream* stream, Response* response) const;
+  void RouteKey(RequestReader* reader, Stream* stream, Response* response) const;
   void AnswerPost(RequestReader* reader, Stream* stream, Response* response) const;
 
   const std::vector<Page> pages_;

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <sys/un.h>
 
 #include <algorithm>
 #include <cstring>
@@ -45,6 +46,19 @@ Result<Address> ParseHost(const std::string& host) {
   std::memcpy(&address.storage, found->ai_addr, found->ai_addrlen);
   address.size = found->ai_addrlen;
   freeaddrinfo(found);
+  return address;
+}
+
+Result<Address> ParseSocketPath(const std::string& path) {
+  Address address;
+  auto* local = reinterpret_cast<sockaddr_un*>(&address.storage);
+  if (path.size() >= sizeof local->sun_path) {
+    return Status::InvalidArgument(path + " is too long: a socket's path has at most " +
+                                   std::to_string(sizeof local->sun_path - 1) + " bytes");
+  }
+  local->sun_family = AF_UNIX;
+  path.copy(local->sun_path, path.size());
+  address.size = sizeof *local;
   return address;
 }
 

@@ -26,6 +26,17 @@ struct Address {
 // "10.0.0.1", "::1", "fe80::1%eth0"; the port is 0. InvalidArgument for everything else.
 Result<Address> ParseHost(const std::string& host);
 
+// Whether an address is that of a Unix socket: "/run/holdfast.sock", "./holdfast.sock".
+inline bool IsSocketPath(std::string_view address) {
+  return address.starts_with('/') || address.starts_with("./") || address.starts_with("../");
+}
+// Any path in that form.
+inline std::string AsSocketPath(const std::string& path) {
+  return IsSocketPath(path) ? path : "./" + path;
+}
+// InvalidArgument for a path that is too long.
+Result<Address> ParseSocketPath(const std::string& path);
+
 // Whether this can be a machine's name: letters, digits, '-', '_' and '.', and no number at its
 // end, since "10.0.0" is a mistyped address.
 bool IsHostName(std::string_view host);

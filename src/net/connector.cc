@@ -24,6 +24,12 @@ Connector::Connector(EventLoop* loop, const std::string& address, uint64_t timeo
       callback_(std::move(callback)),
       timer_(loop) {
   CHECK(loop_->InLoopThread());
+  if (IsSocketPath(address)) {
+    const Result<Address> path = ParseSocketPath(address);
+    if (path.ok()) addresses_ = {path.value()};
+    TryNext(path.status());
+    return;
+  }
   const Result<HostPort> split = SplitAddress(address);
   if (!split.ok()) {
     TryNext(split.status());
@@ -58,8 +64,8 @@ void Connector::TryNext(Status why) {
   while (!addresses_.empty()) {
     Address to = addresses_.front();
     addresses_.erase(addresses_.begin());
-    to.set_port(port_);
-    const std::string numeric = FormatAddress(to.get());
+    if (port_ != 0) to.set_port(port_);
+    const std::string numeric = port_ != 0 ? FormatAddress(to.get()) : name_;
     trying_ = "connect to " + (numeric == name_ ? name_ : name_ + " (" + numeric + ")");
     why = Start(to);
     if (!why.ok()) continue;
@@ -115,7 +121,7 @@ void Connector::OnWritable() {
   }
   // When no process listens on a port of this machine, the kernel may have chosen that port for
   // this very socket, which TCP then connects to itself ("simultaneous open").
-  if (LocalAddress(socket_.fd()) == PeerAddress(socket_.fd())) {
+  if (port_ != 0 && LocalAddress(socket_.fd()) == PeerAddress(socket_.fd())) {
     TryNext(Status::FromErrno(trying_, ECONNREFUSED));
     return;
   }

@@ -50,7 +50,7 @@ class Connector {
   EventLoop* const loop_;
   const std::string name_;  // as it was given
   const uint64_t timeout_ms_;
-  uint16_t port_ = 0;
+  uint16_t port_ = 0;                     // 0: a Unix socket
   std::shared_ptr<const Lookup> lookup_;  // while it is under way
   std::vector<Address> addresses_;        // to be tried
   std::string trying_;                    // for errors

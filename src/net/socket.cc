@@ -4,7 +4,10 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
+
+#include "net/address.h"
 
 namespace holdfast::net {
 
@@ -25,7 +28,9 @@ std::string FormatAddress(const sockaddr* address) {
     inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof host);
     return "[" + std::string(host) + "]:" + std::to_string(ntohs(v6->sin6_port));
   }
-  return "?:0";
+  const auto* local = reinterpret_cast<const sockaddr_un*>(address);
+  const bool has_path = address->sa_family == AF_UNIX && local->sun_path[0] != '\0';
+  return has_path ? AsSocketPath(local->sun_path) + ":0" : "?:0";
 }
 
 namespace {
@@ -35,6 +40,7 @@ std::string AddressOf(int fd, int (*which)(int, sockaddr*, socklen_t*)) {
   socklen_t size = sizeof address;
   auto* generic = reinterpret_cast<sockaddr*>(&address);
   if (which(fd, generic, &size) != 0) return "?:0";
+  if (address.ss_family == AF_UNIX && which == ::getpeername) return LocalAddress(fd);
   return FormatAddress(generic);
 }
 

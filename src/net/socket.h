@@ -34,9 +34,10 @@ class Socket {
   int fd_ = -1;
 };
 
-// "10.0.0.1:6379" or "[::1]:6379"; "?:0" for an address of another family.
+// "10.0.0.1:6379", "[::1]:6379" or "/run/holdfast.sock:0"; "?:0" for any other address.
 std::string FormatAddress(const sockaddr* address);
-// The two ends of a socket in that form; "?:0" when the kernel has none.
+// The two ends of a socket in that form; "?:0" when the kernel has none. A client of a Unix socket
+// has the path of that socket, whatever name it has given to its own end.
 std::string PeerAddress(int fd);
 std::string LocalAddress(int fd);
 

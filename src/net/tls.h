@@ -32,6 +32,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/status.h"
 
@@ -135,6 +136,9 @@ class TlsStream {
   const std::string& error() const { return error_; }
   // "TLSv1.3 TLS_AES_256_GCM_SHA384"; after the handshake.
   std::string Describe() const;
+  // Names in the peer's certificate; none without a verified one. After the handshake.
+  std::vector<std::string> PeerCommonNames() const;
+  std::vector<std::string> PeerUris() const;
 
   // What one record carries.
   static constexpr size_t kRecordBytes = 16 * 1024;

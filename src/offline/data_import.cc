@@ -46,7 +46,7 @@ Status DataImport::Put(uint32_t database, std::string_view key, const data::Dump
   const bool has_elements = data::HasElements(value.type);
   effect.kind = has_elements ? data::EffectKind::kElements : data::EffectKind::kPut;
   effect.slot = KeySlot(key);
-  effect.database = data::DatabaseMap::Initial().physical[database];
+  effect.database = data::InitialPhysical(database);
   effect.key = key;
   effect.meta.type = value.type;
   effect.meta.version = 1;

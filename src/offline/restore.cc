@@ -103,7 +103,7 @@ class Mover {
     for (size_t i = 0; i < own.all.size(); ++i) {
       table->all[i].begin =
           std::max({table->all[i].begin, own.all[i].begin, last_changes_[own.all[i].id]});
-      table->all[i].id = data::kLogicalDatabases + static_cast<uint32_t>(i);
+      table->all[i].id = data::kDefaultDatabases + static_cast<uint32_t>(i);
     }
     for (const auto& [slot, number] : own.used_numbers) {
       table->used_numbers[slot] = std::max(table->used_numbers[slot], number);
@@ -133,14 +133,14 @@ class Mover {
         return Status::Unsupported("the backup has records that only a newer Holdfast can read");
     }
     if (key.size() < data::kMetaKeyPrefix) return Status::Corruption("a record's key is damaged");
-    // Databases get the numbers that SELECT has for them. Those that were flushed are left out, and
+    // Databases get their initial numbers. Those that were flushed are left out, and
     // so is what a partition keeps for itself: the new node follows no Redis.
     const auto& all = databases_.physical;
     const auto database = std::find(all.begin(), all.end(), LoadFixed32BE(key.data() + 3));
     const size_t store = StoreOf(LoadFixed16BE(key.data() + 1));
     if (database == all.end() || !is_wanted_[store]) return Status::Ok();
     std::string moved(key.substr(0, 3));
-    AppendFixed32BE(&moved, static_cast<uint32_t>(database - all.begin()));
+    AppendFixed32BE(&moved, data::InitialPhysical(static_cast<uint32_t>(database - all.begin())));
     moved.append(key.substr(data::kMetaKeyPrefix));
     storage::StoreBatch& batch = batches_[store];
     if (key[0] != 'm') {

@@ -13,15 +13,18 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/protocol.h"
 #include "config/config.h"
 #include "data/keyspace.h"
 #include "data/store/persist.h"
+#include "data/store/record.h"
 #include "partition/memory/cold_value.h"
 #include "partition/stats.h"
 #include "partition/wait/blocking.h"
 #include "raft/types.h"
 #include "request/caller.h"
 #include "request/command.h"
+#include "request/errors.h"
 #include "request/key_events.h"
 #include "request/peer_request.h"
 #include "request/txn_message.h"
@@ -101,6 +104,12 @@ class PartitionHost {
   virtual std::string_view WhyNoNewRecords() const { return {}; }
   // Whether every member speaks this protocol version (base/protocol.h).
   virtual bool AllRead(uint16_t) const { return true; }
+  // The error for a client that names this database; empty: there is one.
+  std::string_view WhyNoDatabase(int64_t db) const {
+    if (db < 0 || db >= config().databases) return "ERR DB index is out of range";
+    if (db < data::kDefaultDatabases || AllRead(kProtocolWithMoreDatabases)) return {};
+    return WhyNoNewRecords().empty() ? kOldNodes : WhyNoNewRecords();
+  }
   // Hands a finished reply to its client, on whatever core.
   virtual void Deliver(const ReplyAddress& address, std::string bytes) = 0;
   // An event of a key is committed: publishes it to subscribers.

@@ -111,6 +111,8 @@ void CoreStats::Merge(const CoreStats& other) {
   acl_denied_commands += other.acl_denied_commands;
   acl_denied_keys += other.acl_denied_keys;
   acl_denied_channels += other.acl_denied_channels;
+  acl_denied_databases += other.acl_denied_databases;
+  acl_denied_certificates += other.acl_denied_certificates;
   command_ns += other.command_ns;
   turns += other.turns;
   turn_ns += other.turn_ns;

@@ -95,6 +95,8 @@ struct CoreStats {
   uint64_t acl_denied_commands = 0;
   uint64_t acl_denied_keys = 0;
   uint64_t acl_denied_channels = 0;
+  uint64_t acl_denied_databases = 0;
+  uint64_t acl_denied_certificates = 0;
   uint64_t forwarded_sent = 0;           // requests to other nodes
   uint64_t forwarded_received = 0;       // requests of other nodes
   uint64_t forwarded_refused = 0;        // own requests that came back, to be sent elsewhere

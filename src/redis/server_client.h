@@ -28,7 +28,7 @@ namespace holdfast::redis {
 
 // How a server is reached.
 struct ServerLogin {
-  std::string address;   // as net::SplitAddress takes it
+  std::string address;   // as net::SplitAddress takes it, or the path of a Unix socket
   std::string user;      // empty: the default user
   std::string password;  // empty: none is needed
 };

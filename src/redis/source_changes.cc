@@ -45,8 +45,13 @@ bool HasKeys(const engine::Partition* partition) {
   return false;
 }
 
-std::string NoSuchDatabase(std::string_view number) {
-  return "it uses database " + std::string(number) + ", and there are 16";
+std::string NoSuchDatabase(const engine::CoreState& core, std::string_view number) {
+  return fmt::format(
+      "it uses database {}, and there are {}: the option databases allows up to {}, once all nodes "
+      "run 0.4.0",
+      number,
+      core.AllRead(kProtocolWithMoreDatabases) ? core.config().databases : data::kDefaultDatabases,
+      data::kLogicalDatabases);
 }
 
 // Commands of a Redis, one after the other.
@@ -110,7 +115,7 @@ class Replay {
       return "it sends scripts and not what they have done, as Redis before 5.0 does: import a "
              "snapshot file instead";
     }
-    if (db_ >= data::kLogicalDatabases) return NoSuchDatabase(std::to_string(db_));
+    if (!core_.WhyNoDatabase(db_).empty()) return NoSuchDatabase(core_, std::to_string(db_));
     reply_.clear();
     ctx_.RunInside(*command, args, db_, 2, &reply_, /*from_source=*/true);
     if (!reply_.starts_with('-')) return {};
@@ -134,9 +139,9 @@ class Replay {
   // one request. Libraries were loaded before (source_follower.h).
   std::string RunSession(const Command& command, Args args) {
     if (command.name == "select") {
-      uint64_t db;
-      if (!ParseUint64(args[1], &db) || db >= data::kLogicalDatabases) {
-        return NoSuchDatabase(args[1]);
+      int64_t db;
+      if (!ParseInt64(args[1], &db) || !core_.WhyNoDatabase(db).empty()) {
+        return NoSuchDatabase(core_, args[1]);
       }
       db_ = static_cast<uint32_t>(db);
     } else if (command.name == "publish" || command.name == "spublish") {

@@ -84,6 +84,8 @@ enum CommandFlag : uint32_t {
   // users (dispatch/old_users.h). A container passes it on to all its subcommands. COMMAND doesn't
   // report it.
   kAsksLeaders = 1u << 24,
+  // It gets a line in the audit log (config/audit.h). COMMAND doesn't report it.
+  kAudited = 1u << 25,
 };
 
 // ACL categories, under Redis's names; a command's read/write/fast/slow/admin/… categories that

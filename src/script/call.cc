@@ -74,7 +74,7 @@ bool ScriptCalls::Knows(Args args) { return Find(args) != nullptr; }
 
 bool ScriptCalls::Permits(Args args) {
   const engine::AccessControl& access = context_.partition().host()->core()->access();
-  return access.AllowsInScript(context_.caller, *Find(args), args);
+  return access.AllowsInScript(context_.caller, {Find(args), args, db_});
 }
 
 bool ScriptCalls::IsHere(const Command& command, Args args) {
@@ -98,7 +98,8 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
   }
   engine::CoreState* const core = context_.partition().host()->core();
   if (!context_.caller.acl_user.empty() && core->access().Judges(context_.caller)) {
-    refusal_ = core->access().WhyRefusedInScript(context_.caller, command, args, core->at_work());
+    refusal_ =
+        core->access().WhyRefusedInScript(context_.caller, {&command, args, db_}, core->at_work());
     if (!refusal_.empty()) return refusal_;
   }
   if (read_only_ && command.may_write()) {
@@ -194,8 +195,8 @@ std::string_view ScriptCalls::RunSession(const Command& command, Args args, int 
       writer.Error("ERR value is not an integer or out of range");
     } else if (db < INT32_MIN || db > INT32_MAX) {
       writer.Error("ERR value is out of range, value must between -2147483648 and 2147483647");
-    } else if (db < 0 || db >= engine::kDatabases) {
-      writer.Error("ERR DB index is out of range");
+    } else if (const auto why = context_.partition().host()->WhyNoDatabase(db); !why.empty()) {
+      writer.Error(why);
     } else {
       db_ = static_cast<uint32_t>(db);
       writer.Ok();

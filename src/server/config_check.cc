@@ -65,6 +65,12 @@ Status CheckPlace(const std::string& option, const std::string& path, bool is_di
                        above.string());
 }
 
+Status CheckSocket(const std::string& path) {
+  const Status status = net::ParseSocketPath(path).status();
+  if (!status.ok()) return Contradiction("unixsocket: " + status.message());
+  return CheckPlace("unixsocket", path, /*is_directory=*/false);
+}
+
 // Whether this machine has the addresses; any port will do.
 Status CheckAddress(const engine::Config& config, const std::string& host) {
   if (config.MayLack(host)) return Status::Ok();
@@ -123,8 +129,14 @@ void CheckReadable(const engine::Config& config, Faults* faults) {
 
 Status CheckTogether(const engine::Config& config) {
   // Later CONFIG SET may close all doors for a while, as in Redis.
-  if (config.port == 0 && config.tls_port == 0) {
-    return Contradiction("port and tls-port are both 0: clients need one of them");
+  if (!config.HasClientPort() && config.unixsocket.empty()) {
+    return Contradiction("port and tls-port are both 0: clients need one of them, or a unixsocket");
+  }
+  for (const uint32_t db : config.memory_databases) {
+    if (db < config.databases) continue;
+    return Contradiction(fmt::format(
+        "memory-databases has {}, and databases are from 0 to {}: raise the option databases", db,
+        config.databases - 1));
   }
   for (const std::string& command : config.disabled_commands) {
     engine::AclUser user("default", /*all_channels=*/true);
@@ -162,6 +174,11 @@ void RemarkOnUnused(const engine::Config& config, Faults* faults) {
   }
   if (!config.UsesTls() && !config.tls_cert_file.empty()) {
     faults->Remark("tls-cert-file has no effect without a tls-port: clients aren't encrypted");
+  }
+  if (config.tls_auth_clients_user != engine::TlsUserName::kOff &&
+      (!config.UsesTls() || config.tls_auth_clients == engine::TlsAuthClients::kNo)) {
+    faults->Remark(
+        "tls-auth-clients-user has no effect: it needs TLS, and tls-auth-clients yes or optional");
   }
   if (config.cluster_port != 0) {
     const std::string& host = config.bind.front();
@@ -203,6 +220,9 @@ void CheckAll(const engine::Config& config, Faults* faults) {
   (void)faults->Note(cluster::ReadOwnUsers(commands::Table(), config, &users));
   (void)faults->Note(CheckPlace("dir", config.dir, /*is_directory=*/true));
   (void)faults->Note(CheckPlace("log-file", config.log_file, /*is_directory=*/false));
+  const Status socket = CheckSocket(config.unixsocket);
+  if (!config.HasClientPort()) (void)faults->Note(socket);
+  if (config.HasClientPort() && !socket.ok()) faults->Remark(socket.message());
   const OwnersView view(config.dir);
   if (view.is_other()) CheckReadable(config, faults);
   RemarkOnPlaces(config, faults);

@@ -324,11 +324,6 @@ Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* c
         ": it has no bind, so the server listens at 127.0.0.1 only, where Redis listens at "
         "all addresses. For those write: bind * -::*");
   }
-  if (line.action != Action::kPrint && faults.WasGiven("unixsocket") && loaded.config.port == 0 &&
-      loaded.config.tls_port == 0) {
-    RETURN_IF_ERROR(faults.Note(Status::InvalidArgument(
-        "port is 0, and unixsocket has no effect: clients connect by TCP, so give them a port")));
-  }
   RemarkOnUnused(loaded.config, &faults);
   if (line.action == Action::kCheck) {
     // Where a value is wrong, what depends on it would be as well.

@@ -1,6 +1,8 @@
 #include "server/memory_databases.h"
 
+#include <algorithm>
 #include <chrono>
+#include <functional>
 #include <future>
 #include <memory>
 #include <string>
@@ -21,13 +23,15 @@ constexpr uint64_t kAskAgainMs = 100;
 class MemoryDatabaseRequests : public std::enable_shared_from_this<MemoryDatabaseRequests> {
  public:
   MemoryDatabaseRequests(engine::Core* core, std::promise<void> done)
-      : core_(core),
-        client_(core),
-        left_(core->config().memory_databases),
-        done_(std::move(done)) {}
+      : core_(core), client_(core), left_(core->config().memory_databases), done_(std::move(done)) {
+    std::ranges::sort(left_, std::greater());
+  }
 
   void AskNext() {
     if (left_.empty()) return done_.set_value();
+    if (!core_->WhyNoDatabase(left_.back()).empty()) {  // until all nodes are upgraded
+      return core_->RunAfter(kAskAgainMs, [self = shared_from_this()] { self->AskNext(); });
+    }
     client_.db = left_.back();
     client_.Call({"FLUSHDB", "MEMORY", "IFEMPTY"},
                  [self = shared_from_this()](const resp::Reply& reply) { self->Take(reply); });

@@ -189,7 +189,6 @@ class RedisConf {
       return Status::InvalidArgument(where + ": '" + name + "' can only be '" + only + "'. Here " +
                                      instead);
     }
-    if (!value.empty()) faults_->NoteGiven(name);
     NoteAbsent(name, instead);
     return Status::Ok();
   }

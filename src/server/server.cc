@@ -24,6 +24,7 @@
 #include "engine/version.h"
 #include "http/ask.h"
 #include "net/address.h"
+#include "net/socket_file.h"
 #include "script/library.h"
 #include "server/certificates.h"
 #include "server/config_check.h"
@@ -49,12 +50,16 @@ void TellThatOthersAreMissing() { TellServiceManager("READY=1\nSTATUS=Waits for 
 
 // Redis would load these. A new node that is started with them is probably meant to have the data.
 void TellOfRedisFiles(const engine::Config& config) {
+  const std::string address = config.HasClientPort()
+                                  ? fmt::format("{}:{}", config.bind.front(),
+                                                config.port != 0 ? config.port : config.tls_port)
+                                  : net::AsSocketPath(config.unixsocket);
   for (const std::string name : {"dump.rdb", "appendonlydir", "appendonly.aof"}) {
     const std::string path = config.dir + "/" + name;
     const Result<bool> exists = storage::PosixFileSystem()->Exists(path);
     if (!exists.ok() || !exists.value()) continue;
-    LogWarning("{} is not read at the start. To bring in its data: holdfast --import {} --to {}:{}",
-               path, path, config.bind.front(), config.port != 0 ? config.port : config.tls_port);
+    LogWarning("{} is not read at the start. To bring in its data: holdfast --import {} --to {}",
+               path, path, address);
     return;
   }
 }
@@ -154,6 +159,7 @@ Result<std::vector<Server::BoundDoor>> Server::Bind(const engine::Config& config
 
 Status Server::Start() {
   const engine::Config& config = loaded_.config;
+  SetLogFormat(config.log_format);
   RETURN_IF_ERROR(OpenLog(config.log_level, config.log_file));
   for (const std::string& remark : loaded_.remarks) LogWarning("{}", remark);
   for (const std::string& change : engine::CapOptions(&loaded_.config)) LogWarning("{}", change);
@@ -162,7 +168,7 @@ Status Server::Start() {
     // A port that is taken is found before anything is loaded.
     const Result<std::vector<BoundDoor>> doors = Bind(config, false);
     RETURN_IF_ERROR(doors.status());
-    if (doors.value().empty()) {
+    if (doors.value().empty() && !DoorsOf(config).empty()) {
       return Status::InvalidArgument("this machine has none of the addresses of bind");
     }
   }
@@ -224,12 +230,46 @@ Status Server::Start() {
   std::vector<Door> open;
   for (const BoundDoor& door : doors.value()) open.push_back(door.door);
   OpenDoors(std::move(doors).value());
+  RETURN_IF_ERROR(OpenSocketFile(config));
   TellOfDoors(config, open);
   if (site_ != nullptr) site_->Open(engine_.get());
+  TellOfHiddenKeys();
   if (engine_->identity().boot == 1) TellOfRedisFiles(config);
   engine_->core(0).PostFromAnyThread([this] { repairer_->AllowRestart(); });
   TellServiceManager("READY=1\nSTATUS=Serves clients");
   return Status::Ok();
+}
+
+Status Server::OpenSocketFile(const engine::Config& config) {
+  if (config.unixsocket.empty()) return Status::Ok();
+  Result<net::Socket> socket = net::ListenOnFile(config.unixsocket, config.unixsocket_mode,
+                                                 static_cast<int>(config.tcp_backlog));
+  if (!socket.ok()) {
+    const std::string why = "unixsocket: " + socket.status().message();
+    if (!config.HasClientPort()) return Status::IoError(why);
+    // Earlier releases start with such a configuration.
+    LogWarning("{}. Clients can connect by TCP only", why);
+    return Status::Ok();
+  }
+  OnEveryCore([&](engine::Core& core, CoreSide&) {
+    if (core.number() == 0) OpenDoor(0, {config.unixsocket}, std::move(socket).value());
+  });
+  LogNotice("ready to accept connections on {}", config.unixsocket);
+  return Status::Ok();
+}
+
+void Server::TellOfHiddenKeys() {
+  uint32_t needed = 0;
+  OnEveryCore([&needed](engine::Core& core, CoreSide&) {
+    for (const auto& partition : core.partitions()) {
+      for (uint32_t db = needed; db < data::kLogicalDatabases; ++db) {
+        if (partition->keyspace().Logical(db)->table.size() > 0) needed = db + 1;
+      }
+    }
+  });
+  if (needed <= loaded_.config.databases) return;
+  LogWarning("database {} has keys, which clients can't reach: set databases to {}", needed - 1,
+             needed);
 }
 
 void Server::TellOfDoors(const engine::Config& config, const std::vector<Door>& open) {
@@ -538,7 +578,7 @@ Status Server::ChangeListeners(engine::Core& core, const engine::Config& config)
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
     core.Post(i, [this, i, wanted = doors_, shared, mutex] {
       std::erase_if(sides_[i].listeners, [&](const auto& listener) {
-        return std::find(wanted.begin(), wanted.end(), listener.first) == wanted.end();
+        return listener.first.port != 0 && std::ranges::count(wanted, listener.first) == 0;
       });
       if (i >= engine_->client_cores()) return;
       for (BoundDoor& door : *shared) {
@@ -673,6 +713,7 @@ int Server::Run() {
   cluster_.reset();
   scripting_.reset();
   engine_.reset();
+  net::RemoveUnusedSocket(loaded_.config.unixsocket);
   if (restarts) LogWarning("{}", Restart(arguments_).message());
   if (!loaded_.config.pidfile.empty()) ::unlink(loaded_.config.pidfile.c_str());
   LogNotice("bye");

@@ -52,7 +52,7 @@ class Server final : private commands::Process {
   // An address that clients connect to.
   struct Door {
     std::string host;
-    uint16_t port = 0;
+    uint16_t port = 0;  // 0: `host` is the path of the Unix socket
     bool tls = false;
     bool is_etcd = false;
     bool operator==(const Door&) const = default;
@@ -78,6 +78,10 @@ class Server final : private commands::Process {
   Result<std::vector<BoundDoor>> Bind(const engine::Config& config, bool listen) const;
   // Has the cores accept at these doors. Only while no client can change them.
   void OpenDoors(std::vector<BoundDoor> doors);
+  // Has core 0 accept at the Unix socket, if there is to be one.
+  Status OpenSocketFile(const engine::Config& config);
+  // Warns of keys that no client can select.
+  void TellOfHiddenKeys();
   // Says in the log which doors of `config` are open, and which are left out.
   static void TellOfDoors(const engine::Config& config, const std::vector<Door>& open);
   // Has a core accept on a door's socket.

@@ -14,6 +14,7 @@
 #include "dispatch/dispatcher.h"
 #include "dispatch/look_ahead.h"
 #include "engine/engine.h"
+#include "net/address.h"
 #include "request/errors.h"
 #include "resp/writer.h"
 
@@ -82,7 +83,8 @@ Session::Session(engine::Core* the_core, uint64_t the_id, net::Socket socket,
   }
   core->access().Admit(this);
   const Status status = connection_.SetKeepAlive(static_cast<int>(core->config().tcp_keepalive_s));
-  if (!status.ok()) LogVerbose("client {}: keepalive: {}", address, status.message());
+  if (!status.ok() && !net::IsSocketPath(address))
+    LogVerbose("client {}: keepalive: {}", address, status.message());
   core->AddClient(this);
   NoteMemory();
 }
@@ -509,6 +511,10 @@ void Session::OnDrained() {
 void Session::OnEncrypted() {
   encrypting_ = false;
   ++core->stats()->tls_connections;
+  engine::AccessControl& access = core->access();
+  if (engine::AclUserPtr named = access.VerifyCertificate(*this, *connection_.tls())) {
+    access.TakeOver(this, std::move(named), /*authenticated=*/true);
+  }
 }
 
 // ---- The end

@@ -29,7 +29,8 @@ constexpr Form kForms[] = {
     {kImport, "--import FILE [--dir DIR]",
      "bring it into a new data directory, which a node then starts with"},
     {kImport, "--import FILE --to HOST:PORT [--replace] [--user NAME] [--tls]",
-     "bring it into a running server; REDISCLI_AUTH has the password"},
+     "bring it into a running server; REDISCLI_AUTH has the password. For a Redis or Holdfast, "
+     "HOST:PORT may be the path of its Unix socket"},
     {kImport, "--copy URL [--to HOST:PORT] [--replace] [--events] [--user NAME] [--tls]",
      "copy the keys of a Redis that runs, such as redis://user:password@host:6379/0, and what "
      "changes meanwhile, into a running server; SOURCE_AUTH may have its password"},

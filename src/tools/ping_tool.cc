@@ -25,8 +25,9 @@ constexpr uint64_t kPingMs = 3000;  // for everything
 
 Status Ping(const engine::Config& config, bool ready) {
   std::unique_ptr<net::TlsStream> tls;
-  if (config.port == 0) {
-    if (config.tls_port == 0) return Status::InvalidArgument("port and tls-port are both 0");
+  if (!config.HasClientPort() && config.unixsocket.empty())
+    return Status::InvalidArgument("port and tls-port are both 0, and there is no unixsocket");
+  if (config.port == 0 && config.tls_port != 0) {
     const Result<std::shared_ptr<const net::TlsContext>> certificates =
         ReadCertificates(config, /*dials_itself=*/true);
     RETURN_IF_ERROR(certificates.status());

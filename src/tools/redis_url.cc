@@ -33,19 +33,35 @@ std::string Unescaped(std::string_view text) {
 
 Result<RedisUrl> ParseRedisUrl(std::string_view text) {
   const Status fault = Status::InvalidArgument(
-      "--copy needs the URL of a Redis, as in redis://user:password@host:6379, or rediss:// for "
-      "TLS");
+      "--copy needs the URL of a Redis, as in redis://user:password@host:6379, rediss:// for TLS, "
+      "or unix:///run/redis.sock");
   RedisUrl url;
   url.tls = text.starts_with("rediss://");
-  if (!url.tls && !text.starts_with("redis://")) return fault;
-  text.remove_prefix(url.tls ? 9 : 8);
+  if (net::IsSocketPath(text)) {
+    url.login.address = text;
+    return url;
+  }
+  const bool is_socket = text.starts_with("unix://");
+  if (!url.tls && !is_socket && !text.starts_with("redis://")) return fault;
+  text.remove_prefix(text.find("//") + 2);
   // Passwords may have any character, also unescaped: the last @ is the one.
-  if (const size_t at = text.rfind('@'); at != std::string_view::npos) {
+  if (const size_t at = text.rfind('@');
+      at != std::string_view::npos && !(is_socket && text.starts_with('/'))) {
     const std::string_view who = text.substr(0, at);
     const size_t colon = std::min(who.find(':'), who.size());
     url.login.user = Unescaped(who.substr(0, colon));
     if (colon < who.size()) url.login.password = Unescaped(who.substr(colon + 1));
     text.remove_prefix(at + 1);
+  }
+  if (is_socket) {
+    constexpr std::string_view kDatabase = "?db=";
+    const size_t end = text.find(kDatabase);
+    url.login.address = Unescaped(text.substr(0, end));
+    if (!net::IsSocketPath(text) ||
+        (end != std::string_view::npos &&
+         !ParseUint64(text.substr(end + kDatabase.size()), &url.database.emplace())))
+      return fault;
+    return url;
   }
   if (text.find('?') != std::string_view::npos) {
     return Status::InvalidArgument(

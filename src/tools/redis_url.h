@@ -20,7 +20,7 @@ struct RedisUrl {
 
 // What may be missing: the user, the password, the port (6379) and the database. A name without a
 // password is the user's. %40 and the like stand for characters. The error doesn't repeat the URL,
-// which has a password.
+// which has a password. A Unix socket is unix://user:password@/path?db=0, or only its path.
 Result<RedisUrl> ParseRedisUrl(std::string_view text);
 
 }  // namespace holdfast::server

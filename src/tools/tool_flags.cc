@@ -54,6 +54,8 @@ Status ParseSequenceLeap(std::string_view text, uint64_t* leap) {
 }
 
 std::string AddressOf(const engine::Config& config) {
+  if (!config.HasClientPort() && !config.unixsocket.empty())
+    return net::AsSocketPath(config.unixsocket);
   std::vector<std::string> hosts;
   for (const std::string& host : config.bind) hosts.push_back(OwnAddress(host));
   const auto local = std::find_if(hosts.begin(), hosts.end(), [](const std::string& host) {

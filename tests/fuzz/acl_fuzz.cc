@@ -58,6 +58,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   (void)holdfast::engine::ApplyRules(table, rules, all_channels, &user);
   CheckText(table, user);
   const std::string_view request[] = {"mset", "key", "value", "other", "value"};
-  (void)CheckAcl(user, *table.Find("mset"), request);
+  (void)CheckAcl(user, {table.Find("mset"), request, 0});
   return 0;
 }

@@ -3,6 +3,7 @@
 
 import re
 
+from backups import take
 from browser import Browser
 from harness import equal, long, main, ports, test, wait_for, working
 from nodes import cluster, leader_of, others
@@ -314,6 +315,71 @@ def a_cluster_and_its_last_hour():
         wait_for("the first figures", lambda: "Slowest of a hundred" in browser.text("#load"), 60)
         wide, window = browser.run("return [document.documentElement.scrollWidth, innerWidth]")
         assert wide <= window, f"the page is {wide} wide in a window of {window}"
+
+
+@long
+@test
+def a_follower_shows_the_cluster_and_its_state():
+    zones = iter(("a", "b", NASTY))
+    nodes = cluster(3, own=lambda: {"http_port": ports.take(), "zone": next(zones)}, maxmemory="100mb", partitions=1)
+    leader = leader_of(nodes)
+    follower, third = others(nodes, leader)
+    follower.http_port = follower.options["http_port"]
+    with follower.client() as c, Browser() as browser:
+
+        def state_is(kind: str, text: str) -> None:
+            shown(browser, f"#state.{kind}", text)
+
+        c("ACL", "SETUSER", "web", "on", ">secret", "~*", "&*", "+@all")
+        c("MSET", "a", 1, "b", 2)
+        log_in(browser, follower)
+        state_is("good", "All 3 nodes")
+        shown(browser, "#now", "none\nlast backup")
+        equal({(row[2], row[3], row[7][-9:]) for row in rows(browser, "#nodes")}, {(c.info()["holdfast_version"], z, "of 100 MB") for z in ("a", "b", NASTY)})
+        with working(lambda: c.pipeline([("GET", "a")] * 1000)):
+            shown(browser, "#now", " k\ncommands a second")
+        shown(browser, "#now", "\n2\nkeys")
+        take(third)
+        shown(browser, "#now", "s ago\nlast backup")
+        third.kill()
+        c("SET", "a", 3)
+        state_is("warn", f"Serving without 127.0.0.1:{third.port}")
+        wait_for("its lag", lambda: any(row[0].endswith(str(third.port)) and row[9] not in ("0", "–") for row in rows(browser, "#nodes")))
+        leader.kill()
+        state_is("down", "No majority")
+        leader.start()
+        third.start()
+        state_is("good", "Healthy")
+        c("CONFIG", "SET", "maxmemory", 1000)
+        state_is("down", "Memory is full")
+        equal((browser.run("return document.title"), browser.complaints()), ("Holdfast", []))
+        follower.kill()
+        state_is("down", "doesn’t answer")
+
+
+@test
+def locks_and_the_groups_of_a_stream_are_shown():
+    server = RestServer(partitions=2)
+    with server.client() as c, server.client() as waiter, Browser() as browser:
+        token = c("LOCK", "a", NASTY, 600_000)
+        waiter.send("LOCK", "a", "next", 1000, "WAIT", 600_000)
+        wait_for("it waits", lambda: c("LOCKINFO", "a")[7] == 1)
+        c.pipeline([("LOCK", "b", reader, 600_000, "SHARED") for reader in ("r1", "r2")])
+        c.pipeline([("XADD", "s", "1-1", "f", 1), ("XADD", "s", "2-1", "f", 1), ("XGROUP", "CREATE", "s", NASTY, 0)])
+        c("XREADGROUP", "GROUP", NASTY, "me", "COUNT", 1, "STREAMS", "s", ">")
+        log_in(browser, server)
+        shown(browser, "#locks", "r2")
+        found = rows(browser, "#locks")
+        equal([(row[0], row[1], row[4]) for row in found], [("a", NASTY, "1"), ("b", "r1", "0"), ("", "r2", "")])
+        equal(found[0][2], str(token))
+        browser.type("#prefix", "s" + ENTER)
+        shown(browser, "#names", "stream")
+        browser.click("#names button")
+        shown(browser, "#groups", "Pending")
+        equal(rows(browser, "#groups"), [[NASTY, "1-1", "1", "1", "1"]])
+        browser.type("#locks-database", "20")
+        shown(browser, "#locks", "out of range")
+        equal((browser.run("return document.title"), browser.complaints()), ("Holdfast", []))
 
 
 @long

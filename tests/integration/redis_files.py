@@ -6,7 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import BINARY, ROOT, Client, Server, clean_environment, equal, long, main, ports, refused_start, temp_dir, test, wait_for
+from harness import BINARY, ROOT, Client, Server, clean_environment, equal, long, main, ports, temp_dir, test, wait_for
 from redis_servers import dump_payload
 
 # What CONFIG GET * of Redis 8.8 and of Valkey 9.1 has beyond Redis 7.4, and what older files still have.
@@ -127,10 +127,9 @@ def directives_of_newer_servers_are_taken():
 
 @test
 def a_protection_that_is_missing_ends_the_start():
-    for name, value, cause in (("tls-auth-clients-user", "CN", "a certificate names no user"), ("import-mode", "yes", "keys expire")):
-        for words in ([written(f"{name} {value}")], [f"--{name}", value], [written(f"{name}: {value}", name="holdfast.yaml")]):
-            code, said = check(*words)
-            assert code == 1 and cause in said and "did you mean" not in said, said
+    for words in ([written("import-mode yes")], ["--import-mode", "yes"], [written("import-mode: yes", name="holdfast.yaml")]):
+        code, said = check(*words)
+        assert code == 1 and "keys expire" in said and "did you mean" not in said, said
 
 
 @test
@@ -200,27 +199,24 @@ def messages_name_the_cause():
     assert code == 0 and "no bind" in said and "127.0.0.1 only" in said, said
     equal(check(everywhere, "--bind", "127.0.0.1"), (0, ""))
     equal(check(everywhere, environment={"HOLDFAST_BIND": "127.0.0.1"}), (0, ""))
-    for words in ([str(written("port 0", "unixsocket /run/redis.sock"))], ["--port", "0", "--unixsocket", "/run/redis.sock"]):
-        said = refused_start([*words, "--dir", str(temp_dir())])
-        assert "unixsocket" in said, said
     equal(printed("bind", written("bind ::1")), "::1")
     code, said = check(written("server-threads 2", "port 6379"))
     assert code == 1 and ":1: unknown directive 'server-threads'" in said and "colon" not in said, said
 
 
 @test
-def users_of_valkey_have_all_databases_or_are_refused():
+def users_of_valkey_are_read():
     acl = written("user default on nopass ~* &* alldbs +@all", "user a on >a ~a* alldbs +get (~b* alldbs +set)", name="users.acl")
     with Server(aclfile=acl).client() as c:
         equal(c("ACL", "DRYRUN", "a", "SET", "b", 1), "OK")
         users = c("ACL", "LIST")
         # Nodes of earlier releases read this text.
         assert b"alldbs" not in b" ".join(users), users
-        for rule in ("db=0,1", "resetdbs", "(db=1 +get)"):
-            assert "can't be limited to some databases" in c.error("ACL", "SETUSER", "a", rule)
-            acl.write_text(f"user a on {rule}\n")
-            said = c.error("ACL", "LOAD")
-            assert f"'{rule}': A user can't be limited" in said, said
+        for rule in ("db=0,1", "resetdbs"):
+            acl.write_text(f"user a on {rule} ({rule} +get)\n")
+            c("ACL", "LOAD")
+            users = c("ACL", "LIST")
+            equal(users[0].decode().count(rule), 2)
         acl.write_text("user a on  >two hunter2\n")
         said = c.error("ACL", "LOAD")
         assert "rule 3 of the user 'a'" in said and "hunter2" not in said, said

@@ -6,6 +6,7 @@ int, `$` bytes, `=` bytes, `_` `$-1` `*-1` None, `#` bool, `,` float, `*` list, 
 """
 
 import math
+import os
 import select
 import socket
 import ssl
@@ -136,12 +137,16 @@ def _hashable(value):
 
 
 class Client:
-    """One connection. Blocking; every wait has a deadline. `tls` is an ssl.SSLContext."""
+    """One connection. Blocking; every wait has a deadline. `port` may be the path of a Unix socket. `tls` is an ssl.SSLContext."""
 
-    def __init__(self, port: int, *, host="127.0.0.1", user=None, password=None, resp=2, db=0, timeout=TIMEOUT_S, tls=None):
+    def __init__(self, port: int | os.PathLike, *, host="127.0.0.1", user=None, password=None, resp=2, db=0, timeout=TIMEOUT_S, tls=None):
         self.timeout = timeout
-        self.socket = socket.create_connection((host, port), timeout=timeout)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if isinstance(port, os.PathLike):
+            self.socket = socket.socket(socket.AF_UNIX)
+            self.socket.connect(os.fspath(port))
+        else:
+            self.socket = socket.create_connection((host, port), timeout=timeout)
+            self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls is not None:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.parser = Parser()

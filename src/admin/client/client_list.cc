@@ -7,6 +7,7 @@
 #include "base/numbers.h"
 #include "engine/client/client_request.h"
 #include "engine/core.h"
+#include "net/address.h"
 
 namespace holdfast::commands {
 namespace {
@@ -35,6 +36,7 @@ std::string Flags(const engine::Client& client) {
   }
   if (client.close_after_reply) flags += 'c';
   if (client.closing) flags += 'A';
+  if (net::IsSocketPath(client.address)) flags += 'U';
   if (client.no_evict) flags += 'e';
   if (client.no_touch) flags += 'T';
   return flags.empty() ? "N" : flags;

@@ -5,7 +5,6 @@
 #include "admin/modules.h"
 #include "admin/rows.h"
 #include "base/numbers.h"
-#include "data/store/record.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
@@ -100,7 +99,8 @@ void Hello(SessionContext& ctx) {
   if (options.protocol != 0) client.protocol = static_cast<int>(options.protocol);
   // The answer comes in the protocol that was just chosen.
   resp::Writer reply(ctx.reply.out(), client.protocol);
-  reply.Map(7);
+  const std::string& zone = ctx.core.config().zone;
+  reply.Map(zone.empty() ? 7 : 8);
   reply.Bulk("server");
   reply.Bulk("redis");
   reply.Bulk("version");
@@ -115,6 +115,9 @@ void Hello(SessionContext& ctx) {
   reply.Bulk("master");
   reply.Bulk("modules");
   WriteModules(reply);
+  if (zone.empty()) return;
+  reply.Bulk("availability_zone");
+  reply.Bulk(zone);
 }
 
 void Auth(SessionContext& ctx) {
@@ -144,10 +147,7 @@ void Select(SessionContext& ctx) {
     ctx.Error("ERR value is out of range, value must between -2147483648 and 2147483647");
     return;
   }
-  if (db < 0 || db >= static_cast<int64_t>(data::kLogicalDatabases)) {
-    ctx.Error("ERR DB index is out of range");
-    return;
-  }
+  if (const auto why = ctx.core.WhyNoDatabase(db); !why.empty()) return ctx.Error(why);
   ctx.client.db = static_cast<uint32_t>(db);
   ctx.reply.Ok();
 }

@@ -15,7 +15,7 @@ bool MaySeeDatabases(const engine::SessionContext& ctx) {
   const std::array<std::string_view, 3> args = {"CONFIG", "GET", "databases"};
   const engine::CommandTable& table = ctx.core.engine().commands();
   const engine::Command* get = table.FindSubcommand(*table.Find(args[0]), args[1]);
-  return CheckAcl(*ctx.client.user, *get, args).allowed();
+  return CheckAcl(*ctx.client.user, {get, args, ctx.client.db}).allowed();
 }
 
 }  // namespace

@@ -479,6 +479,8 @@ constexpr std::string_view kClusterHelp[] = {
     "    port and id.",
     "SPLIT <partition> [<slot>]",
     "    Make a new partition of <slot> (default: the middle one) and those after it.",
+    "STATS",
+    "    Report each node's version, load, memory, lag and last backup.",
     "TRANSFER <partition> <node-id>",
     "    Have <node-id> lead the partition.",
     "WAIT <partition> <copies> <timeout> [<index>]",
@@ -490,20 +492,22 @@ constexpr std::string_view kClusterHelp[] = {
 constexpr Row kClusterRows[] = {
     Container("cluster", "3.0.0", "Shows and changes nodes and partitions", kClusterHelp),
     HelpRow("cluster|help", "5.0.0"),
-    Row("cluster|addnode", ClusterAddnode, -4, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
-        "node-id cluster-address [client-address [tls-port [etcd-url]]]",
+    Row("cluster|addnode", ClusterAddnode, -4, kWrite | kAdmin | kNoscript | kNoMulti | kAudited,
+        "0.1.0", "node-id cluster-address [client-address [tls-port [etcd-url]]]",
         "Admits a node to the cluster; a node that joins sends this", "O(1)")
         .RunsOn(Route::kMeta),
-    Row("cluster|removenode", ClusterRemovenode, 3, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
-        "node-id", "Moves a node's leaderships and copies to the others, then removes it for good",
+    Row("cluster|removenode", ClusterRemovenode, 3,
+        kWrite | kAdmin | kNoscript | kNoMulti | kAudited, "0.1.0", "node-id",
+        "Moves a node's leaderships and copies to the others, then removes it for good",
         "O(N) for N nodes")
         .RunsOn(Route::kMeta),
-    Row("cluster|setnode", ClusterSetnode, 4, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
-        "node-id <MEMBER | REMOVED>", "Notes that a node has arrived or is gone; nodes send this",
-        "O(1)")
+    Row("cluster|setnode", ClusterSetnode, 4, kWrite | kAdmin | kNoscript | kNoMulti | kAudited,
+        "0.1.0", "node-id <MEMBER | REMOVED>",
+        "Notes that a node has arrived or is gone; nodes send this", "O(1)")
         .RunsOn(Route::kMeta),
-    Row("cluster|setpartition", ClusterSetpartition, -6, kWrite | kAdmin | kNoscript | kNoMulti,
-        "0.1.0", "partition epoch voters learners [ready [term]]",
+    Row("cluster|setpartition", ClusterSetpartition, -6,
+        kWrite | kAdmin | kNoscript | kNoMulti | kAudited, "0.1.0",
+        "partition epoch voters learners [ready [term]]",
         "Notes the members of a partition's group; its leader sends this", "O(N) for N members")
         .RunsOn(Route::kMeta),
     Row("cluster|setversion", ClusterSetversion, 3,
@@ -515,8 +519,9 @@ constexpr Row kClusterRows[] = {
         "parameter value [parameter value ...]",
         "Sets options of the whole cluster; CONFIG SET sends this", "O(N) for N options")
         .RunsOn(Route::kMeta),
-    Row("cluster|transfer", ClusterTransfer, 4, kAdmin | kNoscript | kNoMulti | kAllowBusy, "0.1.0",
-        "partition node-id", "Has another node lead a partition", "O(1)")
+    Row("cluster|transfer", ClusterTransfer, 4,
+        kAdmin | kNoscript | kNoMulti | kAllowBusy | kAudited, "0.1.0", "partition node-id",
+        "Has another node lead a partition", "O(1)")
         .RunsOn(Route::kPartition),
     Row("cluster|myid", ClusterMyid, 2, kLoading | kStale, "3.0.0", "", "Tells this node's id",
         "O(1)"),

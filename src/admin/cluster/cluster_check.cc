@@ -124,7 +124,7 @@ constexpr Row kClusterCheckRows[] = {
     Row("cluster|check", ClusterCheck, -2, kAdmin | kNoscript | kNoMulti, "0.4.0",
         "[partition | META]", "Compares the copies of partitions", "O(N) for N stored bytes")
         .Tips("nondeterministic_output"),
-    Row("cluster|repair", ClusterRepair, 4, kAdmin | kNoscript | kNoMulti, "0.4.0",
+    Row("cluster|repair", ClusterRepair, 4, kAdmin | kNoscript | kNoMulti | kAudited, "0.4.0",
         "<partition | META> node-id", "Restarts this node to replace its copy of a partition",
         "O(1)"),
 };

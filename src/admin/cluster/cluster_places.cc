@@ -187,8 +187,8 @@ constexpr Row kClusterPlaceRows[] = {
         "0.4.0", "partition bytes maxmemory",
         "Evicts keys for a follower that is above maxmemory; nodes send this", "O(N) for N keys")
         .RunsOn(Route::kPartition),
-    Row("cluster|setplace", ClusterSetplace, -5, kWrite | kAdmin | kNoscript | kNoMulti, "0.3.0",
-        "milliseconds name value [name value ...]",
+    Row("cluster|setplace", ClusterSetplace, -5, kWrite | kAdmin | kNoscript | kNoMulti | kAudited,
+        "0.3.0", "milliseconds name value [name value ...]",
         "Notes where partitions are to live; nodes send this", "O(N) for N records")
         .RunsOn(Route::kMeta),
     Row("cluster|changed", ClusterChanged, 4,

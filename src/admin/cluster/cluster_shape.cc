@@ -219,14 +219,15 @@ void ClusterEnd(engine::ExecContext& ctx) {
 }
 
 constexpr Row kClusterShapeRows[] = {
-    Row("cluster|split", ClusterSplit, -3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
-        "partition [slot]",
+    Row("cluster|split", ClusterSplit, -3, kAdmin | kNoscript | kNoMulti | kAsksLeaders | kAudited,
+        "0.3.0", "partition [slot]",
         "Makes a new partition of the upper slots of one, and returns its number",
         "O(N) for N keys"),
-    Row("cluster|merge", ClusterMerge, 3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
-        "partition", "Gives a partition the slots and keys of the next one", "O(N) for N keys"),
-    Row("cluster|move", ClusterMove, -3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
-        "partition [from-node-id to-node-id]",
+    Row("cluster|merge", ClusterMerge, 3, kAdmin | kNoscript | kNoMulti | kAsksLeaders | kAudited,
+        "0.3.0", "partition", "Gives a partition the slots and keys of the next one",
+        "O(N) for N keys"),
+    Row("cluster|move", ClusterMove, -3, kAdmin | kNoscript | kNoMulti | kAsksLeaders | kAudited,
+        "0.3.0", "partition [from-node-id to-node-id]",
         "Moves a partition's copy to another node, or the partition to another core",
         "O(N) for N keys"),
     Row("cluster|setmove", ClusterSetmove, 6, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,

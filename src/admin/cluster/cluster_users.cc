@@ -14,6 +14,7 @@
 #include "admin/services.h"
 #include "base/check.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "cluster/meta/meta_table.h"
 #include "cluster/meta/users.h"
 #include "engine/core.h"
@@ -56,9 +57,11 @@ bool AreRecords(ExecContext& ctx) {
   return static_cast<bool>(ctx.FindForWriteIn(0, cluster::kUsersMark));
 }
 
-// Whether all nodes can read the user's rules, since older ones don't know limits. If not, the
-// error is written.
+// Whether all nodes can read the user's rules, since older ones don't know limits and databases. If
+// not, the error is written.
 bool MayStore(ExecContext& ctx, const AclUser& user) {
+  if (!std::ranges::all_of(user.selectors(), &engine::AclSelector::all_databases))
+    return ctx.MayWriteNewRecords(kProtocolWithMoreDatabases);
   return user.share() == nullptr || ctx.MayWriteNewRecords();
 }
 

@@ -251,12 +251,13 @@ void Sync(SessionContext& ctx) {
 }
 
 constexpr Row kReplicaofRows[] = {
-    Row("replicaof", Replicaof, 3, kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders,
-        "5.0.0", "host port", "Makes the cluster follow a Redis, or stop following with NO ONE",
-        "O(1)"),
-    Row("slaveof", Replicaof, 3, kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders,
-        "1.0.0", "host port", "The older name of REPLICAOF", "O(1)"),
-    Row("failover", Failover, -1, kAdmin | kNoscript | kStale | kAsksLeaders, "6.2.0",
+    Row("replicaof", Replicaof, 3,
+        kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders | kAudited, "5.0.0",
+        "host port", "Makes the cluster follow a Redis, or stop following with NO ONE", "O(1)"),
+    Row("slaveof", Replicaof, 3,
+        kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders | kAudited, "1.0.0",
+        "host port", "The older name of REPLICAOF", "O(1)"),
+    Row("failover", Failover, -1, kAdmin | kNoscript | kStale | kAsksLeaders | kAudited, "6.2.0",
         "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds] [PLAIN]",
         "Hands the writes over to a Redis that follows this server", "O(1)")
         .ListedAfter("replconf"),

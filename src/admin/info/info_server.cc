@@ -49,7 +49,18 @@ InfoValue Listeners(const InfoContext& info) {
   };
   add("tcp", info.config.port);
   add("tls", info.config.tls_port);
+  if (!info.config.unixsocket.empty())
+    Add(&text, "listener{}:name=unix,bind={}", listener, info.config.unixsocket);
   return Lines{text};
+}
+
+InfoValue AvailabilityZone(const InfoContext& info) {
+  std::string zone = info.config.zone;
+  std::ranges::replace_if(
+      zone, [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  Lines lines;
+  if (!zone.empty()) Add(&lines.text, "availability_zone:{}", zone);
+  return lines;
 }
 
 template <const std::string_view& kText>
@@ -108,6 +119,7 @@ constexpr InfoRow kServer[] = {
     {"config_file",
      [](const InfoContext& info) -> InfoValue { return info.services.process.config_file(); }},
     {"io_threads_active", Zero},
+    {"", AvailabilityZone},
     {"", Listeners},
 };
 

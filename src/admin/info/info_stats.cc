@@ -174,6 +174,10 @@ constexpr InfoRow kStats[] = {
     {"acl_access_denied_channel", Stat<&CoreStats::acl_denied_channels>, kCounter,
      "redis_acl_access_denied_channel_total",
      "Commands with channels that their users may not use"},
+    {"acl_access_denied_tls_cert", Stat<&CoreStats::acl_denied_certificates>, kCounter,
+     "holdfast_acl_access_denied_tls_cert_total", "Certificates whose names logged no user in"},
+    {"acl_access_denied_db", Stat<&CoreStats::acl_denied_databases>, kCounter,
+     "holdfast_acl_access_denied_db_total", "Commands in databases that their users may not use"},
 };
 
 InfoValue Commandstats(const InfoContext& info) {

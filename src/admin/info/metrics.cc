@@ -261,7 +261,7 @@ void WritePartitions(const InfoContext& info, MetricsWriter* out) {
 void WriteDatabases(const InfoContext& info, MetricsWriter* out) {
   const auto write = [&](std::string_view name, std::string_view meaning, const auto& get) {
     out->Begin(name, "gauge", meaning);
-    for (size_t db = 0; db < engine::kDatabases; ++db) {
+    for (size_t db = 0; db < data::kLogicalDatabases; ++db) {
       const DatabaseReport& database = info.report.databases[db];
       if (db == 0 || database.keys > 0) out->Add(fmt::format("db=\"db{}\"", db), get(database));
     }

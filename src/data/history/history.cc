@@ -68,7 +68,7 @@ bool ReadHistoryTable(ByteReader* in, HistoryTable* table) {
   if (!ReadNumberBelow(in, kMaxHistories + 1, &count)) return false;
   for (; count > 0; --count) {
     History history;
-    if (!ReadHistory(in, &history) || history.id < kLogicalDatabases) return false;
+    if (!ReadHistory(in, &history) || history.id < kDefaultDatabases) return false;
     const auto collides = [&history](const History& other) {
       return other.id == history.id || other.Covers(history.db, history.prefix) ||
              history.Covers(other.db, other.prefix);

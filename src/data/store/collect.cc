@@ -70,7 +70,7 @@ DeadRecordCollector::DeadRecordCollector(uint16_t first_slot, uint16_t last_slot
 }
 
 bool DeadRecordCollector::IsLive(uint32_t database) const {
-  return database >= live_.next || live_.IsLive(database);
+  return !live_.WasIssued(database) || live_.IsLive(database);
 }
 
 bool DeadRecordCollector::NextKind() {

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cstdlib>
 #include <cstring>
+#include <span>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -268,7 +269,7 @@ uint32_t SlotIn(uint32_t database, std::string_view key) {
 
 DatabaseMap DatabaseMap::Initial() {
   DatabaseMap map;
-  for (uint32_t i = 0; i < kLogicalDatabases; ++i) map.physical[i] = i;
+  for (uint32_t i = 0; i < kLogicalDatabases; ++i) map.physical[i] = InitialPhysical(i);
   return map;
 }
 
@@ -281,51 +282,64 @@ bool DatabaseMap::HasIndexes() const {
   return std::ranges::any_of(indexes, [](const IndexDefinitions& some) { return !some.empty(); });
 }
 
+bool DatabaseMap::IsWide() const {
+  for (uint32_t i = kDefaultDatabases; i < kLogicalDatabases; ++i) {
+    if (physical[i] != InitialPhysical(i) || IsInMemory(i) || !indexes[i].empty() ||
+        histories.HasAnyIn(i))
+      return true;
+  }
+  return false;
+}
+
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map) {
-  const uint8_t format = map.HasIndexes()         ? kIndexesFormat
+  const uint8_t format = map.IsWide()             ? kWideFormat
+                         : map.HasIndexes()       ? kIndexesFormat
                          : !map.histories.empty() ? kHistoriesFormat
                          : map.in_memory != 0     ? kInMemoryFormat
                                                   : kRecordFormat;
   out->push_back(static_cast<char>(format));
-  for (const uint32_t physical : map.physical) AppendVarint(out, physical);
+  const uint32_t count = format == kWideFormat ? kLogicalDatabases : kDefaultDatabases;
+  for (uint32_t i = 0; i < count; ++i) AppendVarint(out, map.physical[i]);
   AppendVarint(out, map.next);
   if (format >= kInMemoryFormat) AppendVarint(out, map.in_memory);
   if (format >= kHistoriesFormat) AppendHistoryTable(out, map.histories);
   if (format < kIndexesFormat) return;
-  for (const IndexDefinitions& definitions : map.indexes) AppendFields(out, definitions);
+  for (uint32_t i = 0; i < count; ++i) AppendFields(out, map.indexes[i]);
 }
 
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
   ByteReader in(bytes);
   uint8_t format;
   if (!in.ReadByte(&format)) return Status::Corruption("empty databases record");
-  if (format < kRecordFormat || format > kIndexesFormat)
+  if (format < kRecordFormat || format > kWideFormat)
     return Status::Unsupported("databases record of a newer format");
   uint64_t number;
-  for (uint32_t& physical : map->physical) {
+  const uint32_t count = format == kWideFormat ? kLogicalDatabases : kDefaultDatabases;
+  *map = DatabaseMap::Initial();
+  for (uint32_t& physical : std::span(map->physical).first(count)) {
     if (!in.ReadVarint(&number) || number >= kOwnDatabase) {
       return Status::Corruption("databases record is damaged");
     }
     physical = static_cast<uint32_t>(number);
   }
   uint64_t in_memory = 0;
-  map->histories = {};
-  map->indexes = {};
   const auto read = [&in](IndexDefinitions& definitions) { return ReadFields(&in, &definitions); };
   if (!in.ReadVarint(&number) || number >= kOwnDatabase ||
       (format >= kInMemoryFormat && !in.ReadVarint(&in_memory)) ||
       (format == kInMemoryFormat && in_memory == 0) ||
       (format >= kHistoriesFormat && !ReadHistoryTable(&in, &map->histories)) ||
       (format == kHistoriesFormat && map->histories.empty()) ||
-      (format == kIndexesFormat &&
-       !(std::ranges::all_of(map->indexes, read) && map->HasIndexes())) ||
-      in_memory >> kLogicalDatabases != 0 || !in.empty()) {
+      (format >= kIndexesFormat &&
+       !std::ranges::all_of(std::span(map->indexes).first(count), read)) ||
+      (format == kIndexesFormat && !map->HasIndexes()) || in_memory >> count != 0 || !in.empty()) {
     return Status::Corruption("databases record is damaged");
   }
   map->in_memory = static_cast<uint32_t>(in_memory);
   map->next = static_cast<uint32_t>(number);
+  if (map->IsWide() != (format == kWideFormat))
+    return Status::Corruption("databases record is damaged");
   for (auto at = map->physical.begin(); at != map->physical.end(); ++at) {
-    if (*at >= map->next || std::find(map->physical.begin(), at, *at) != at) {
+    if (!map->WasIssued(*at) || std::find(map->physical.begin(), at, *at) != at) {
       return Status::Corruption("databases record is damaged");
     }
   }

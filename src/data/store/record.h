@@ -14,7 +14,7 @@
 //   system record  key    's' name
 //   records of histories, 'h' and 't': data/history/past_record.h
 //
-// `age` is revision - created revision. `database` is a physical database number: SELECT's 16
+// `age` is revision - created revision. `database` is a physical database number: SELECT's
 // numbers are mapped to physical ones by the system record "databases", so that FLUSHDB and
 // SWAPDB are one small record, and the dead database's records are collected later.
 // flags: 1 = expire-at follows, 2 = fence follows, 4 = raw, 8 = a session stands in the place of
@@ -59,9 +59,12 @@ inline constexpr uint8_t kPiecesFormat = 2;     // of the meta record of a strin
 inline constexpr uint8_t kInMemoryFormat = 2;   // of a DatabaseMap with databases in memory
 inline constexpr uint8_t kHistoriesFormat = 3;  // of a DatabaseMap with histories
 inline constexpr uint8_t kIndexesFormat = 4;    // of a DatabaseMap with search indexes
+inline constexpr uint8_t kWideFormat = 5;       // of a DatabaseMap that IsWide
 inline constexpr std::string_view kGarbageValue("\x01", 1);  // of a garbage record: kRecordFormat
 inline constexpr std::string_view kGarbageWithExpiries("\x01x", 2);
-inline constexpr uint32_t kLogicalDatabases = 16;
+// Every keyspace has so many. The option `databases` says how many of them clients may select.
+inline constexpr uint32_t kLogicalDatabases = 32;
+inline constexpr uint32_t kDefaultDatabases = 16;  // and all that 0.3.0 has
 inline constexpr size_t kMetaKeyPrefix = 7;
 // The physical database of receipts: the replies of requests that may come again (ONCE). No number
 // of SELECT means it, and it is never flushed. In the store they are in blocks
@@ -73,6 +76,15 @@ inline constexpr uint32_t kReceiptsDatabase = UINT32_MAX;
 // (data/txn_records.h). Its names begin with a slot's number as well, and it is never flushed,
 // either.
 inline constexpr uint32_t kOwnDatabase = UINT32_MAX - 1;
+// The databases above kDefaultDatabases begin with the physical numbers from here on, since flushes
+// in a store of 0.3.0 have used those from 16 on.
+inline constexpr uint32_t kFirstReservedDatabase =
+    kOwnDatabase - (kLogicalDatabases - kDefaultDatabases);
+// What a number of SELECT means until it is flushed or swapped.
+constexpr uint32_t InitialPhysical(uint32_t logical) {
+  return logical < kDefaultDatabases ? logical
+                                     : kFirstReservedDatabase + (logical - kDefaultDatabases);
+}
 // The slot of a key of this physical database; kSlots when it can't be one.
 uint32_t SlotIn(uint32_t database, std::string_view key);
 
@@ -153,7 +165,7 @@ std::string EncodeLarge(uint64_t generation);
 // Which physical database each of SELECT's numbers means, and the next unused physical number.
 struct DatabaseMap {
   std::array<uint32_t, kLogicalDatabases> physical{};
-  uint32_t next = kLogicalDatabases;
+  uint32_t next = kDefaultDatabases;
   // A bit for each of SELECT's numbers whose keys are in the leader's memory only
   // (docs/design.md#a-database-in-memory-has-no-log).
   uint32_t in_memory = 0;
@@ -163,7 +175,14 @@ struct DatabaseMap {
   bool HasIndexes() const;
   bool IsInMemory(uint32_t logical) const { return (in_memory >> logical & 1) != 0; }
 
-  // Number i is physical database i.
+  // Whether a database above kDefaultDatabases differs from Initial(). Otherwise those aren't
+  // stored.
+  bool IsWide() const;
+  // Whether the physical number is or was in use.
+  bool WasIssued(uint32_t database) const {
+    return database < next || database >= kFirstReservedDatabase;
+  }
+
   static DatabaseMap Initial();
   // Whether any number means this physical database, or it is that of receipts.
   bool IsLive(uint32_t database) const;
@@ -172,7 +191,8 @@ struct DatabaseMap {
 // format(1), physical numbers and `next` (varints). With databases in memory it has format 2, which
 // 0.2.0 can't read, and `in_memory` (varint) follows. With histories it has format 3, and their
 // table follows that. With indexes it has format 4, which 0.3.0 can't read, and ends with each
-// database's definitions (base/fields.h).
+// database's definitions (base/fields.h). These formats have 16 databases; format 5 is format 4
+// with 32.
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map);
 // Corruption also when two numbers mean the same database.
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map);

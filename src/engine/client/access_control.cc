@@ -4,9 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "config/audit.h"
 #include "engine/client/client.h"
 #include "engine/core.h"
 #include "engine/engine.h"
+#include "net/address.h"
+#include "net/tls.h"
 #include "partition/context.h"
 
 namespace holdfast::engine {
@@ -18,6 +21,8 @@ constexpr int64_t kRefusesMs = 100;
 
 std::string_view ReasonOf(AclDenial denial) {
   switch (denial) {
+    case AclDenial::kDatabase:
+      return "database";
     case AclDenial::kKey:
       return "key";
     case AclDenial::kChannel:
@@ -35,7 +40,7 @@ bool IsFree(const Command& command) { return (command.flags & (kNoAuth | kPrefix
 bool MayStillSee(const Client& client) {
   const auto may_run = [&client](std::string_view name) {
     const Command* const command = client.core->engine().commands().Find(name);
-    return CheckAcl(*client.user, *command, {&name, 1}).allowed();
+    return CheckAcl(*client.user, {command, {&name, 1}, client.db}).allowed();
   };
   if (client.monitor && !may_run("monitor")) return false;
   return !client.is_fed() || may_run("psync") || may_run("sync");
@@ -55,7 +60,7 @@ const std::string_view kDeniedByProtectedMode =
 
 bool IsLoopback(std::string_view address) {
   if (address.starts_with("[::ffff:")) address.remove_prefix(8);
-  return address.starts_with("127.") || address.starts_with("[::1]") || address.starts_with('/');
+  return address.starts_with("127.") || address.starts_with("[::1]") || net::IsSocketPath(address);
 }
 
 AccessControl::AccessControl(Core* core) : core_(core), users_(core->engine().commands()) {
@@ -166,7 +171,8 @@ void AccessControl::CheckSubscriptions(Client* client) const {
 void AccessControl::CheckBlocked(Client* client) const {
   if (client->wait() == nullptr || client->last_command == nullptr) return;
   const Command& command = *client->last_command;
-  const AclVerdict verdict = CheckAcl(*client->user, command, client->wait()->args());
+  const AclVerdict verdict =
+      CheckAcl(*client->user, {&command, client->wait()->args(), client->db});
   if (verdict.allowed()) return;
   client->RevokeWait(NoPermission(verdict, command, client->user->name()));
 }
@@ -200,14 +206,44 @@ AclUserPtr AccessControl::Verify(const Client& client, std::string_view name,
   if (user == nullptr) (void)users_.default_user()->Accepts(password);
   if (user != nullptr && user->Accepts(password)) return user;
   ++core_->stats()->acl_denied_logins;
+  LogFailedLogin(client, "auth", name, command);
+  return nullptr;
+}
+
+AclUserPtr AccessControl::VerifyCertificate(const Client& client, const net::TlsStream& tls) {
+  const std::vector<std::string> names = NamesIn(tls);
+  AclUserPtr user = FirstUserOf(names);
+  if (user != nullptr || names.empty()) return user;
+  ++core_->stats()->acl_denied_certificates;
+  LogFailedLogin(client, "tls-cert", names.front(), "certificate");
+  return nullptr;
+}
+
+std::vector<std::string> AccessControl::NamesIn(const net::TlsStream& tls) const {
+  const TlsUserName which = core_->config().tls_auth_clients_user;
+  if (which == TlsUserName::kOff) return {};
+  return which == TlsUserName::kUri ? tls.PeerUris() : tls.PeerCommonNames();
+}
+
+AclUserPtr AccessControl::FirstUserOf(std::span<const std::string> names) const {
+  for (const std::string& name : names) {
+    if (AclUserPtr user = users_.Find(name); user != nullptr && user->on()) return user;
+  }
+  return nullptr;
+}
+
+void AccessControl::LogFailedLogin(const Client& client, std::string_view reason,
+                                   std::string_view name, std::string_view means) {
+  // A typed name that no user has may be a password.
+  const bool may_show = reason != "auth" || users_.Find(name) != nullptr;
+  AuditFailedLogin(may_show ? name : "(no such user)", client.address, means);
   AclLogEntry entry;
-  entry.reason = "auth";
+  entry.reason = reason;
   entry.context = client.in_multi ? "multi" : "toplevel";
-  entry.object = command;
+  entry.object = means;
   entry.username = name;
   entry.client = LineOf(client);
   Log(std::move(entry));
-  return nullptr;
 }
 
 void AccessControl::LogRefusal(const Client& client, std::string_view user,
@@ -240,25 +276,27 @@ bool AccessControl::Authenticate(Client* client, std::string_view name, std::str
 std::string AccessControl::WhyRefused(Client* client, const Command& command, Args args) {
   if (client->user == nullptr || IsFree(command)) return {};
   if (MustAuthenticate(*client)) return "NOAUTH Authentication required.";
-  const AclVerdict verdict = CheckAcl(*client->user, command, args);
+  const Request request{&command, args, client->next_db()};
+  const AclVerdict verdict = CheckAcl(*client->user, request);
   if (!verdict.allowed()) {
     client->last_command = &command;
     LogDenial(verdict, client->in_multi ? "multi" : "toplevel", command, args, *client);
     return NoPermission(verdict, command, client->user->name());
   }
   if (!command.reads_other_keys) return {};
-  return std::string(CheckSortAcl(*client->user, command, args));
+  return std::string(CheckSortAcl(*client->user, request));
 }
 
-std::string AccessControl::WhyRefusedAtExec(Client* client, const Command& command, Args args) {
+std::string AccessControl::WhyRefusedAtExec(Client* client, const Request& request) {
+  const Command& command = *request.command;
   if (client->unrestricted || client->user == nullptr || IsFree(command)) return {};
-  const AclVerdict verdict = CheckAcl(*client->user, command, args);
+  const AclVerdict verdict = CheckAcl(*client->user, request);
   if (!verdict.allowed()) {
-    LogDenial(verdict, "multi", command, args, *client);
+    LogDenial(verdict, "multi", command, request.args, *client);
     return NoPermissionAtExec(verdict);
   }
   if (!command.reads_other_keys) return {};
-  return std::string(CheckSortAcl(*client->user, command, args));
+  return std::string(CheckSortAcl(*client->user, request));
 }
 
 std::string AccessControl::WhyRevoked(std::string_view user, uint64_t revision,
@@ -267,11 +305,12 @@ std::string AccessControl::WhyRevoked(std::string_view user, uint64_t revision,
   const AclUserPtr found = users_.Find(user);
   if (found != nullptr && found->unrestricted()) return {};
   for (const PeerCommand& one : commands) {
-    const AclVerdict verdict = found == nullptr ? AclVerdict{AclDenial::kCommand, 0}
-                                                : CheckAcl(*found, *one.command, one.args.args());
+    const Request request{one.command, one.args.args(), one.db};
+    const AclVerdict verdict =
+        found == nullptr ? AclVerdict{AclDenial::kCommand, 0} : CheckAcl(*found, request);
     if (!verdict.allowed()) return NoPermission(verdict, *one.command, user);
     if (!one.command->reads_other_keys) continue;
-    const std::string_view wrong = CheckSortAcl(*found, *one.command, one.args.args());
+    const std::string_view wrong = CheckSortAcl(*found, request);
     if (!wrong.empty()) return std::string(wrong);
   }
   return {};
@@ -279,33 +318,35 @@ std::string AccessControl::WhyRevoked(std::string_view user, uint64_t revision,
 
 // ---- Scripts
 
-std::string AccessControl::WhyRefusedInScript(const Caller& caller, const Command& command,
-                                              Args args, Core& at_work) const {
+std::string AccessControl::WhyRefusedInScript(const Caller& caller, const Request& request,
+                                              Core& at_work) const {
   if (!Judges(caller)) return {};
+  const Command& command = *request.command;
   const AclUserPtr user = users_.Find(caller.acl_user);
   const AclVerdict verdict =
-      user == nullptr ? AclVerdict{AclDenial::kCommand, 0} : CheckAcl(*user, command, args);
+      user == nullptr ? AclVerdict{AclDenial::kCommand, 0} : CheckAcl(*user, request);
   if (!verdict.allowed()) {
-    at_work.access().LogDenial(verdict, "lua", command, args, caller);
+    at_work.access().LogDenial(verdict, "lua", command, request.args, caller);
     return NoPermissionInScript(verdict, command, caller.acl_user);
   }
   if (!command.reads_other_keys) return {};
-  const std::string_view wrong = CheckSortAcl(*user, command, args);
+  const std::string_view wrong = CheckSortAcl(*user, request);
   return wrong.empty() ? std::string() : "-" + std::string(wrong);
 }
 
-bool AccessControl::AllowsInScript(const Caller& caller, const Command& command, Args args) const {
+bool AccessControl::AllowsInScript(const Caller& caller, const Request& request) const {
   if (!Judges(caller)) return true;
   const AclUserPtr user = users_.Find(caller.acl_user);
-  return user != nullptr && CheckAcl(*user, command, args).allowed();
+  return user != nullptr && CheckAcl(*user, request).allowed();
 }
 
-bool AccessControl::AllowsPrefixes(const Caller& caller, const Command& command, Args args,
+bool AccessControl::AllowsPrefixes(const Caller& caller, const Request& request,
                                    std::span<const std::string> prefixes, uint8_t access,
                                    Core* at_work) const {
   const auto allows = [&](const AclSelector& selector) {
     const auto has = [&](const std::string& one) { return selector.AllowsPrefix(one, access); };
-    return selector.AllowsCommand(command, args) && std::ranges::all_of(prefixes, has);
+    return selector.AllowsCommand(*request.command, request.args) &&
+           selector.AllowsDatabase(request.db) && std::ranges::all_of(prefixes, has);
   };
   const AclUserPtr user = users_.Find(caller.acl_user);
   if (user != nullptr && std::ranges::any_of(user->selectors(), allows)) return true;
@@ -313,7 +354,8 @@ bool AccessControl::AllowsPrefixes(const Caller& caller, const Command& command,
     const char* const context = caller.in_script        ? "lua"
                                 : caller.in_transaction ? "multi"
                                                         : "toplevel";
-    at_work->access().LogDenial({AclDenial::kKey, 1}, context, command, args, caller);
+    at_work->access().LogDenial({AclDenial::kKey, 1}, context, *request.command, request.args,
+                                caller);
   }
   return false;
 }
@@ -323,6 +365,9 @@ bool AccessControl::AllowsPrefixes(const Caller& caller, const Command& command,
 AclLogEntry AccessControl::Denial(const AclVerdict& verdict, std::string_view context,
                                   const Command& command, Args args, std::string_view user) {
   switch (verdict.denial) {
+    case AclDenial::kDatabase:
+      ++core_->stats()->acl_denied_databases;
+      break;
     case AclDenial::kKey:
       ++core_->stats()->acl_denied_keys;
       break;
@@ -335,8 +380,7 @@ AclLogEntry AccessControl::Denial(const AclVerdict& verdict, std::string_view co
   AclLogEntry entry;
   entry.reason = ReasonOf(verdict.denial);
   entry.context = context;
-  entry.object =
-      verdict.denial == AclDenial::kCommand ? FullName(command) : std::string(args[verdict.arg]);
+  entry.object = verdict.arg == 0 ? FullName(command) : std::string(args[verdict.arg]);
   entry.username = user;
   return entry;
 }

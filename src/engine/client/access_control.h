@@ -21,12 +21,17 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "access/acl_check.h"
 #include "access/acl_log.h"
 #include "access/acl_table.h"
 #include "request/command.h"
 #include "request/peer_request.h"
+
+namespace holdfast::net {
+class TlsStream;
+}
 
 namespace holdfast::engine {
 
@@ -65,7 +70,7 @@ class AccessControl {
   // ---- Clients
   // A connection begins, or begins anew (RESET): as the default user, perhaps before AUTH.
   void Admit(Client* client) const;
-  // It has logged in, or not, on another core before.
+  // It has logged in, or not, on another core before, or by other means than AUTH.
   void TakeOver(Client* client, AclUserPtr user, bool authenticated);
   // Whether protected-mode keeps connections from this address out.
   bool IsProtectedFrom(std::string_view address) const;
@@ -77,6 +82,12 @@ class AccessControl {
   // `client` asks by `command`.
   AclUserPtr Verify(const Client& client, std::string_view name, std::string_view password,
                     std::string_view command);
+  // The user that the client's certificate logs in. Null: none; ACL LOG shows it if it has a name.
+  AclUserPtr VerifyCertificate(const Client& client, const net::TlsStream& tls);
+  // The names in the client's certificate that tls-auth-clients-user asks for.
+  std::vector<std::string> NamesIn(const net::TlsStream& tls) const;
+  // The first of these users that exists and is on, or null.
+  AclUserPtr FirstUserOf(std::span<const std::string> names) const;
   // Has ACL LOG show that the user was refused something that is no command.
   void LogRefusal(const Client& client, std::string_view user, std::string_view object);
   // Whether the client has to log in first.
@@ -85,7 +96,7 @@ class AccessControl {
   // arity fits.
   std::string WhyRefused(Client* client, const Command& command, Args args);
   // EXEC runs it now: empty, or the error that stands in its place.
-  std::string WhyRefusedAtExec(Client* client, const Command& command, Args args);
+  std::string WhyRefusedAtExec(Client* client, const Request& request);
 
   // Why a request that was let through when the rules were of this revision may not run any more;
   // empty: it may. No user: it may do everything.
@@ -100,15 +111,14 @@ class AccessControl {
   }
   // Why `caller`'s script may not call this command: the error for the script. Empty: it may.
   // `at_work`: the core whose thread runs the script, which notes the refusal.
-  std::string WhyRefusedInScript(const Caller& caller, const Command& command, Args args,
-                                 Core& at_work) const;
+  std::string WhyRefusedInScript(const Caller& caller, const Request& request, Core& at_work) const;
   // Whether it may, without an entry in ACL LOG.
-  bool AllowsInScript(const Caller& caller, const Command& command, Args args) const;
+  bool AllowsInScript(const Caller& caller, const Request& request) const;
 
   // ---- Search indexes, whose prefixes only partitions know
   // Whether `caller` may run the command on all keys with these prefixes. `access`: bits of
   // AclAccess. `at_work`: as above; null: ACL LOG gets no entry. REQUIRES: Judges(caller).
-  bool AllowsPrefixes(const Caller& caller, const Command& command, Args args,
+  bool AllowsPrefixes(const Caller& caller, const Request& request,
                       std::span<const std::string> prefixes, uint8_t access, Core* at_work) const;
 
   // ---- The node's log; on core 0.
@@ -122,6 +132,8 @@ class AccessControl {
   void CheckBlocked(Client* client) const;
   // Puts the entry into the node's log, which is on core 0.
   void Log(AclLogEntry entry);
+  void LogFailedLogin(const Client& client, std::string_view reason, std::string_view name,
+                      std::string_view means);
   // Counts a refusal; its entry lacks the client.
   AclLogEntry Denial(const AclVerdict& verdict, std::string_view context, const Command& command,
                      Args args, std::string_view user);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/numbers.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "request/errors.h"
@@ -39,6 +40,14 @@ void Client::FlushWhenOpen() {
   if (partition->IsOpen(gate)) return MarkDirty();
   wake_registered = true;
   partition->WakeAt(gate, id);
+}
+
+uint32_t Client::DatabaseAfter(const QueuedCommand& command) const {
+  int64_t wanted = 0;
+  const bool selects = command.command->name == "select" &&
+                       ParseInt64(command.args.args()[1], &wanted) &&
+                       core->WhyNoDatabase(wanted).empty();
+  return selects ? static_cast<uint32_t>(wanted) : command.db;
 }
 
 void Client::Release() {

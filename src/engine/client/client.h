@@ -29,7 +29,10 @@ class Core;
 struct QueuedCommand {
   const Command* command;
   OwnedArgs args;
+  uint32_t db;               // that it runs in: SELECT changes it for those after it
   std::string refusal = {};  // not empty: EXEC found that it may not be run any more
+
+  Request request() const { return {command, args.args(), db}; }
 };
 
 // CLIENT REPLY.
@@ -78,6 +81,7 @@ class Client {
   // AccessControl only, as is `unrestricted`.
   AclUserPtr user;
   bool unrestricted = true;  // it has logged in, if it must, and its user may do everything
+  std::string acts_for;      // of an InternalClient: the user that the audit log names
   std::string name;          // CLIENT SETNAME
   std::string lib_name;      // CLIENT SETINFO
   std::string lib_version;
@@ -104,6 +108,10 @@ class Client {
   std::vector<QueuedCommand> queued;
   size_t queued_bytes = 0;
   bool queued_may_write = false;
+  // The database that is selected once this command has run.
+  uint32_t DatabaseAfter(const QueuedCommand& command) const;
+  // The database of the next request, which may be queued.
+  uint32_t next_db() const { return queued.empty() ? db : DatabaseAfter(queued.back()); }
   std::vector<WatchedKey> watched;  // added to by AddWatched only
   size_t watched_bytes = 0;         // of these, if there are any; see memory_bytes
   void AddWatched(WatchedKey key) {

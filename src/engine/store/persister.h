@@ -185,7 +185,7 @@ class Persister {
     int64_t past_at_ms = 0;  // monotonic: when it has to look again
     uint64_t effects_since_removal = 0;
     // The store has nothing of histories while DatabaseMap::next is this.
-    uint32_t no_past_below = data::kLogicalDatabases;
+    uint32_t no_past_below = data::kDefaultDatabases;
     ShrinkGauge gauge;
     // A compaction is due once the store has reached `index`. `live_bytes`: what the keys took in
     // memory when that was found.

@@ -16,7 +16,7 @@ const brief = (value) => make('code', {}, value.length > SHOWN_IN_A_CELL ? `${va
 async function readPast(database, name, revision) {
   const values = [];
   while (values.length < PAST_A_PAGE) {
-    const [, reply] = await ask(['SELECT', database], ['GETREV', name, 'REV', (values.at(-1)?.[1] ?? revision) - 1]);
+    const [reply] = await askIn(database, ['GETREV', name, 'REV', (values.at(-1)?.[1] ?? revision) - 1]);
     if (reply === null) return [values, 'Before that there was no such key.'];
     if (reply instanceof Refused) return [values, reply.message.startsWith('GONE') ? 'The history reaches no further back.' : reply.message];
     values.push(reply);

@@ -102,6 +102,14 @@ async function askFor(ms, commands) {
   return body.map(({ result, error }) => (error === undefined ? decode(result) : new Refused(error)));
 }
 
+// Only for reads: after a SELECT that is refused, they run in database 0.
+async function askIn(database, ...commands) {
+  if (!commands.length) return [];
+  if (!database) return ask(...commands);
+  const [selected, ...replies] = await ask(['SELECT', database], ...commands);
+  return selected instanceof Refused ? replies.map(() => selected) : replies;
+}
+
 async function askOne(...command) {
   const [reply] = await ask(command);
   if (reply instanceof Refused) throw reply;
@@ -159,23 +167,7 @@ function table(columns, rows) {
 const faint = (text) => make('span', { className: 'faint' }, text);
 const notAllowed = (reply) => make('p', { className: 'faint' }, reply.message);
 
-// --- Now, and the last hour ---------------------------------------------------------------------
-
-function showNow(info) {
-  const get = (section, field) => info.get(section)?.get(field) ?? '0';
-  let keys = 0;
-  for (const database of info.get('keyspace')?.values() ?? []) keys += Number(parseFields(database).get('keys'));
-  const limit = Number(get('memory', 'maxmemory'));
-  const tiles = {
-    'commands a second': short(get('stats', 'instantaneous_ops_per_sec')),
-    clients: short(get('clients', 'connected_clients')),
-    keys: short(keys),
-    [limit ? `of memory, at most ${bytes(limit)}` : 'of memory']: bytes(get('memory', 'used_memory')),
-    'free on the disk': bytes(get('holdfast', 'disk_free_bytes')),
-    'since the start': seconds(Number(get('server', 'uptime_in_seconds'))),
-  };
-  $('#now').replaceChildren(...Object.entries(tiles).map(([name, value]) => make('div', {}, make('b', {}, value), name)));
-}
+// --- The last hour ------------------------------------------------------------------------------
 
 function svg(tag, attributes, ...children) {
   const element = document.createElementNS('http://www.w3.org/2000/svg', tag);
@@ -225,32 +217,7 @@ function showHistory(info) {
   );
 }
 
-// --- Nodes, slow commands, clients --------------------------------------------------------------
-
-function showNodes(info, nodes) {
-  const raft = info.get('raft') ?? new Map();
-  const partitions = [...raft].filter(([name]) => /^(partition_\d+|meta)$/.test(name)).map(([name, line]) => [name, parseFields(line)]);
-  const isLed = ([, fields]) => fields.get('role') === 'leader';
-  const leaderless = partitions.filter(([, fields]) => /^0+$/.test(fields.get('leader')));
-  const rows = nodes.trim().split('\n').map((line) => {
-    const [id, address, flags, , , , , link] = line.split(' ');
-    const own = flags.includes('myself');
-    const leads = partitions.filter(([, fields]) => fields.get('leader') === id).map(([name]) => name.replace('partition_', ''));
-    const lags = partitions.map(([name]) => raft.get(`${name}_peer_${id}`)).filter(Boolean).map((peer) => Number(parseFields(peer).get('lag')));
-    const lag = lags.reduce((sum, each) => sum + each, 0);
-    const gone = !own && (link !== 'connected' || flags.includes('fail'));
-    const state = gone ? make('span', { className: 'bad' }, 'can’t be reached') : own ? 'this one' : 'connected';
-    return [address.split('@')[0], state, leads.join(', ') || '–', own ? '–' : lags.length ? short(lag) : '?'];
-  });
-  const parts = [table([['Node'], ['State'], ['Leads partitions'], ['Lacks entries', true]], rows)];
-  if (leaderless.length) {
-    parts.unshift(make('p', { className: 'bad' }, `Without a leader: ${leaderless.map(([name]) => name.replace('partition_', '')).join(', ')}`));
-  }
-  if (nodes.trim().includes('\n') && !partitions.every(isLed)) {
-    parts.push(faint('What a node lacks is known to the leader. Look there for partitions that this node doesn’t lead.'));
-  }
-  $('#nodes .table').replaceChildren(...parts);
-}
+// --- Slow commands, clients ---------------------------------------------------------------------
 
 function showSlow(entries) {
   const rows = entries.map(([, at, us, words, client, name]) => [clock(at), micros(us), make('code', {}, words.join(' ')), `${client} ${name ?? ''}`]);
@@ -271,20 +238,24 @@ function showClients(list) {
 
 // Puts each reply where it belongs, or why the user may not see it.
 async function refresh() {
+  const [ready, stats, info, history, nodes, partitions, slow, clients] = await ask(
+    ['CLUSTER', 'READY', 'ALL'], ['CLUSTER', 'STATS'], ['INFO', 'raft'], ['INFO', 'history'], ['CLUSTER', 'NODES'], ['CLUSTER', 'PARTITIONS'], ['SLOWLOG', 'GET', 20], ['CLIENT', 'LIST'],
+  );
+  const members = nodes instanceof Refused || stats instanceof Refused ? null : joinNodes(nodes, stats);
+  showState(stateOf(ready, members));
   if (!getSelection().isCollapsed) return; // somebody copies something
-  const [info, history, nodes, partitions, slow, clients] = await ask(['INFO'], ['INFO', 'history'], ['CLUSTER', 'NODES'], ['CLUSTER', 'PARTITIONS'], ['SLOWLOG', 'GET', 20], ['CLIENT', 'LIST']);
   const show = (selector, replies, work) => {
     const refused = replies.find((reply) => reply instanceof Refused);
     if (refused) $(selector).replaceChildren(notAllowed(refused));
     else work();
   };
-  const facts = info instanceof Refused ? null : parseInfo(info);
-  show('#now', [info], () => showNow(facts));
+  show('#now', [stats, nodes], () => showNow(members, ready === 'OK'));
   show('#load .charts', [history], () => showHistory(parseInfo(history)));
-  show('#nodes .table', [info, nodes], () => showNodes(facts, nodes));
+  show('#nodes .table', [info, stats, nodes], () => showNodes(parseInfo(info), members));
   show('#partitions .table', [partitions, nodes], () => showPartitions(partitions, nodes));
   show('#slow .table', [slow], () => showSlow(slow));
   show('#clients .table', [clients], () => showClients(clients));
+  await showLocks();
 }
 
 // --- Keys ---------------------------------------------------------------------------------------
@@ -296,7 +267,7 @@ async function scanPage(turn) {
   const pattern = `${search.prefix.replace(/[\\*?[\]]/g, '\\$&')}*`;
   const found = new Set();
   for (let i = 0; i < SCANS_A_PAGE && found.size < KEYS_A_PAGE; i++) {
-    const [, reply] = await ask(['SELECT', search.database], ['SCAN', search.cursor, 'MATCH', pattern, 'COUNT', 1000]);
+    const [reply] = await askIn(search.database, ['SCAN', search.cursor, 'MATCH', pattern, 'COUNT', 1000]);
     if (turn !== search.turn) return [];
     if (reply instanceof Refused) throw reply;
     search.cursor = reply[0];
@@ -307,7 +278,7 @@ async function scanPage(turn) {
 }
 
 async function queryPage(turn) {
-  const [, reply] = await ask(['SELECT', search.database], ['FT.SEARCH', ...search.query, 'NOCONTENT', 'LIMIT', search.cursor, KEYS_A_PAGE, 'DIALECT', 2]);
+  const [reply] = await askIn(search.database, ['FT.SEARCH', ...search.query, 'NOCONTENT', 'LIMIT', search.cursor, KEYS_A_PAGE, 'DIALECT', 2]);
   if (turn !== search.turn) return [];
   if (reply instanceof Refused) throw reply;
   const [total, ...names] = reply;
@@ -318,7 +289,7 @@ async function queryPage(turn) {
 }
 
 async function listIndexes() {
-  const [, names] = await ask(['SELECT', Number($('#database').value)], ['FT._LIST']);
+  const [names] = await askIn(Number($('#database').value), ['FT._LIST']);
   $('#indexes').replaceChildren(...(names instanceof Refused ? [] : names).map((value) => make('option', { value })));
 }
 
@@ -334,11 +305,11 @@ async function findKeys() {
   const turn = ++search.turn; // a later search makes this one worthless
   $('#more').hidden = true;
   const names = await (search.query ? queryPage : scanPage)(turn);
-  const details = names.length ? await ask(['SELECT', search.database], ...names.flatMap((name) => [['TYPE', name], ['PTTL', name]])) : [];
+  const details = names.length ? await askIn(search.database, ...names.flatMap((name) => [['TYPE', name], ['PTTL', name]])) : [];
   if (turn !== search.turn) return;
   const text = (reply) => (reply instanceof Refused ? '?' : reply);
   const items = names.map((name, i) => {
-    const [type, ttl] = [text(details[1 + 2 * i]), details[2 + 2 * i]];
+    const [type, ttl] = [text(details[2 * i]), details[2 * i + 1]];
     const button = make('button', { type: 'button' }, make('b', {}, name), make('span', {}, ttl > 0 ? seconds(ttl / 1000) : ''), make('span', {}, type));
     button.addEventListener('click', () => {
       for (const other of document.querySelectorAll('#names [aria-current]')) other.removeAttribute('aria-current');
@@ -368,10 +339,19 @@ const TYPES = {
   session: [(key) => ['SESSION', 'INFO', key], ['What', 'Value'], null, facts],
 };
 
+async function streamGroups(name) {
+  const [groups] = await askIn(search.database, ['XINFO', 'GROUPS', name]);
+  if (groups instanceof Refused) return notAllowed(groups);
+  const fields = ['name', 'last-delivered-id', 'consumers', 'pending', 'lag'];
+  const rows = groups.slice(0, SHOWN_ELEMENTS).map((group) => fields.map((field) => String(new Map(pairs(group)).get(field) ?? '?')));
+  const columns = [['Group'], ['Last delivered'], ['Consumers', true], ['Pending', true], ['Not yet delivered', true]];
+  return make('div', { id: 'groups' }, make('h3', {}, 'Consumer groups'), rows.length ? table(columns, rows) : faint('There is none.'));
+}
+
 async function showKey(name) {
   const turn = ++search.shown;
   $('#value').replaceChildren();
-  const [, type, ttl, revision] = await ask(['SELECT', search.database], ['TYPE', name], ['PTTL', name], ['OBJECT', 'REVISION', name]);
+  const [type, ttl, revision] = await askIn(search.database, ['TYPE', name], ['PTTL', name], ['OBJECT', 'REVISION', name]);
   const about = { Key: name, Type: type, 'Expires in': ttl >= 0 ? seconds(ttl / 1000) : 'never', Revision: revision };
   const parts = [];
   if (type instanceof Refused) {
@@ -382,12 +362,13 @@ async function showKey(name) {
     parts.push(faint('A value of this type can’t be shown.'));
   } else {
     const [read, columns, count, rows] = TYPES[type];
-    const [, value, size] = await ask(['SELECT', search.database], read(name), count ? [...count, name] : ['PING']);
+    const [value, size] = await askIn(search.database, read(name), count ? [...count, name] : ['PING']);
     if (count) about[columns ? 'Elements' : 'Bytes'] = size;
     if (value instanceof Refused) parts.push(notAllowed(value));
     else if (columns) parts.push(make('div', { className: 'table' }, table(columns.map((column) => [column]), rows(value ?? []).slice(0, SHOWN_ELEMENTS))));
     else parts.push(make('pre', {}, value?.slice(0, SHOWN_BYTES)));
     if (columns ? size > SHOWN_ELEMENTS : (type === 'string' ? size : value?.length) > SHOWN_BYTES) parts.push(faint('This is only the beginning.'));
+    if (type === 'stream') parts.push(await streamGroups(name));
   }
   if (turn !== search.shown) return;
   const list = Object.entries(about).map(([term, fact]) => make('div', {}, make('dt', {}, term), make('dd', {}, fact instanceof Refused ? '?' : String(fact))));
@@ -445,6 +426,8 @@ async function runLine(line) {
   let answer;
   try {
     const words = splitLine(line);
+    // The user may have lost the right to that database.
+    if (shell.database && words[0].toUpperCase() !== 'SELECT') await askOne('SELECT', shell.database);
     [, answer] = await askFor(COMMAND_PATIENCE_MS, [['SELECT', shell.database], words]);
     if (words[0].toUpperCase() === 'SELECT' && answer === 'OK') shell.database = Number(words[1]);
   } catch (error) {
@@ -551,7 +534,11 @@ let timer = null;
 // Again and again, one after the other.
 async function keepFresh() {
   const asked = token;
-  if (document.visibilityState === 'visible') await tell(refresh());
+  try {
+    if (document.visibilityState === 'visible') await refresh();
+  } catch (error) {
+    if (asked === token) showState(['down', error.message, 'The figures below are old. Open another node’s console.']);
+  }
   if (asked === token) timer = setTimeout(keepFresh, REFRESH_MS);
 }
 
@@ -578,7 +565,7 @@ function leave(why = '') {
   Object.assign(past, { lines: [], at: 0, draft: '' });
   shell.database = 0;
   showDatabase();
-  for (const selector of ['#now', '#load .charts', '#nodes .table', '#partitions .table', '#slow .table', '#clients .table', '#names', '#value', '#total', '#indexes', '#changes .table', '#output', '#hint', '#fault']) {
+  for (const selector of ['#state', '#now', '#locks .table', '#load .charts', '#nodes .table', '#partitions .table', '#slow .table', '#clients .table', '#names', '#value', '#total', '#indexes', '#changes .table', '#output', '#hint', '#fault']) {
     $(selector).replaceChildren();
   }
   for (const form of document.querySelectorAll('#console form')) form.reset();
@@ -606,6 +593,7 @@ on('#login', 'submit', async () => {
   }
 });
 on('#leave', 'click', () => leave());
+on('#locks-database', 'input', showLocks);
 on('#search', 'submit', () => beginSearch(null));
 on('#query', 'submit', () => beginSearch([$('#index').value, $('#condition').value || '*']));
 on('#index', 'focus', () => tell(listIndexes()));

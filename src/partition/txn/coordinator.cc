@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/protocol.h"
+#include "config/audit.h"
 #include "partition/txn/participant.h"
 #include "request/errors.h"
 #include "request/merge_replies.h"
@@ -261,6 +262,10 @@ void Coordinator::ConcludeWhole() {
   const std::string reply =
       MergeReplies(*request_.commands[0].command, whole_->protocol, 0, replies);
   jobs_[0].reply = PeerReply::Bytes(reply);
+  // The participants don't know the client.
+  const PeerCommand& whole = request_.commands[0];
+  if (whole.command->has(kAudited))
+    AuditCommand({whole.command, whole.args.args(), whole.db}, caller_, reply);
   if (!changes || reply[0] == '-') return Confirm();
   for (const auto& [partition, site] : sites_) changes_.write_sets[partition];
   // Each partition is asked for its histories by itself.

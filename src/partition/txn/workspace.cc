@@ -244,6 +244,9 @@ Workspace::Changes Workspace::TakeChanges() {
       changes.receipt = effect.value;
       return Status::Ok();
     }
+    // Each participant has its own physical numbers.
+    if (effect.database < data::kOwnDatabase)
+      effect.database = partition_->keyspace().LogicalOf(effect.database);
     std::string head;
     if (effect.kind == data::EffectKind::kElements) {
       if (const uint64_t absent = AbsentOf({effect.database, effect.key}, effect.meta.created)) {

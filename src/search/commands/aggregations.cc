@@ -110,7 +110,7 @@ void MergeAggregation(const Merger& merger) {
   for (ByteReader& part : merger.parts) pipeline.Merge(&part);
   if (!plan.cursor.has_value()) return WriteAllRows(&pipeline, merger.reply, merger.work);
 
-  Cursor cursor{UserOf(merger.client), schema.prefixes, *plan.cursor};
+  Cursor cursor{UserOf(merger.client), merger.client.db, schema.prefixes, *plan.cursor};
   cursor.total = pipeline.Finish([&](std::span<const Value> row) {
     std::string bytes;
     AppendValues(&bytes, row, merger.work);
@@ -150,8 +150,8 @@ void ReadOrDeleteCursor(engine::SessionContext& ctx) try {
     }
     const engine::Caller caller = engine::CallerOf(ctx.client);
     if (ctx.core.access().Judges(caller) &&
-        !ctx.core.access().AllowsPrefixes(caller, ctx.command, ctx.args, cursor.prefixes,
-                                          engine::kMayRead, &ctx.core)) {
+        !ctx.core.access().AllowsPrefixes(caller, {&ctx.command, ctx.args, cursor.db},
+                                          cursor.prefixes, engine::kMayRead, &ctx.core)) {
       ThrowNoRights(engine::kMayRead);
     }
     if (count > 0) cursor.options.count = count;

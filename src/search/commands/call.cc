@@ -95,8 +95,8 @@ bool Call::Allows(const Schema& schema, uint8_t access, bool logs) const {
   if (core.access().users().revision() < ctx.caller.acl_revision) {
     ctx.Fail(engine::kUsersNotKnown);
   }
-  return core.access().AllowsPrefixes(ctx.caller, ctx.command, args, schema.prefixes, access,
-                                      logs ? &core.at_work() : nullptr);
+  return core.access().AllowsPrefixes(ctx.caller, {&ctx.command, args, ctx.db()}, schema.prefixes,
+                                      access, logs ? &core.at_work() : nullptr);
 }
 
 void Call::CheckRights(const Schema& schema, uint8_t access) const {

@@ -20,6 +20,7 @@ inline constexpr size_t kMostPageBytes = size_t{4} << 20;  // a page is written 
 
 struct Cursor {
   std::string user;
+  uint32_t db = 0;
   std::vector<std::string> prefixes;  // of its index
   Aggregation::Cursor options;
   uint64_t total = 0;

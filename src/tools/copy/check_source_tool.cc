@@ -58,19 +58,21 @@ uint64_t VersionOf(const Info& info) {
   return ParseUint64(version.substr(0, version.find('.')), &major) ? major : 0;
 }
 
-void CheckDatabases(const Info& info, Findings* findings) {
+void CheckDatabases(const Info& info, uint64_t databases, Findings* findings) {
   std::vector<std::string> far;
   std::string keys;
   for (const auto& [number, count] : DatabasesOf(info)) {
     keys += (keys.empty() ? "" : ", ") + std::to_string(count) + " in database " +
             std::to_string(number);
-    if (number >= data::kLogicalDatabases) far.push_back(std::to_string(number));
+    if (number >= databases) far.push_back(std::to_string(number));
   }
   findings->Fine("keys: " + (keys.empty() ? "none" : keys) + "; they take " +
                  At(info, "used_memory_human") + " there");
   if (!far.empty()) {
     findings->Stops("databases " + absl::StrJoin(far, ", ") +
-                    ": Holdfast has those from 0 to 15. Move the keys, by MOVE");
+                    fmt::format(": Holdfast has those from 0 to {}. Raise --databases, which "
+                                "allows up to {}, or move the keys, by MOVE",
+                                databases - 1, data::kLogicalDatabases));
   }
 }
 
@@ -189,7 +191,7 @@ Status Check(const CheckCall& call, const char* const* environment, Findings* fi
   std::printf("%s: %s\n", call.login.address.c_str(), ProgramOf(info).c_str());
   CheckReplication(info, replies[1], findings);
   CheckSentinel(replies[5], findings);
-  CheckDatabases(info, findings);
+  CheckDatabases(info, static_cast<uint64_t>(loaded.value().config.databases), findings);
   CheckRest(replies[2], replies[3], replies[4], findings);
   return Status::Ok();
 }

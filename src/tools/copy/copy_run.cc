@@ -124,6 +124,11 @@ Status CopyRun::Connect() {
     RETURN_IF_ERROR(connected.status());
     *client = std::move(connected).value();
   }
+  for (uint32_t database = databases_; database < data::kLogicalDatabases; ++database) {
+    const Result<resp::Reply> selected = target_->Ask({"SELECT", std::to_string(database)});
+    RETURN_IF_ERROR(selected.status());
+    if (!selected.value().is_error()) databases_ = database + 1;
+  }
   copier_ = std::make_unique<KeyCopier>(source_values_.get(), target_writes_.get(),
                                         target_values_.get(), call_.replaces);
   return copier_->AskForAbilities();
@@ -264,6 +269,9 @@ Result<CopyRun::Databases> CopyRun::AskForDatabases() {
     if (call_.source.database.value_or(database) != database) continue;
     const Result<resp::Reply> selected = source_->Ask({"SELECT", std::to_string(database)});
     if (selected.ok() && selected.value().string.starts_with("NOPERM")) continue;
+    if (selected.ok() && selected.value().string.starts_with("ERR") &&
+        database >= data::kDefaultDatabases)
+      break;
     RETURN_IF_ERROR(CheckAnswer(*source_, selected));
     const Result<int64_t> keys = Count(source_.get());
     RETURN_IF_ERROR(keys.status());
@@ -272,7 +280,7 @@ Result<CopyRun::Databases> CopyRun::AskForDatabases() {
   if (const std::optional<uint64_t> only = call_.source.database) {
     databases = {{*only, databases[*only]}};
   }
-  for (auto it = databases.lower_bound(data::kLogicalDatabases); it != databases.end();) {
+  for (auto it = databases.lower_bound(databases_); it != databases.end();) {
     too_high_.insert(it->first);
     it = databases.erase(it);
   }
@@ -319,7 +327,7 @@ Status CopyRun::Prepare(uint64_t database) {
 }
 
 Status CopyRun::PrepareMarked() {
-  for (uint64_t database = 0; database < data::kLogicalDatabases; ++database) {
+  for (uint64_t database = 0; database < databases_; ++database) {
     if (call_.source.database.value_or(database) != database) continue;
     RETURN_IF_ERROR(CheckAnswer(*target_, target_->Ask({"SELECT", std::to_string(database)})));
     const Result<resp::Reply> mark = target_->Ask({"GET", kCopyMark});
@@ -363,8 +371,8 @@ Status CopyRun::CopyChanged() {
   copier_->untold().clear();
   std::map<uint64_t, std::vector<std::string>> changed;
   for (const KeyPlace& place : std::exchange(copier_->changed(), {})) {
-    const bool is_wanted = place.first < data::kLogicalDatabases &&
-                           call_.source.database.value_or(place.first) == place.first;
+    const bool is_wanted =
+        place.first < databases_ && call_.source.database.value_or(place.first) == place.first;
     if (is_wanted) changed[place.first].push_back(place.second);
   }
   for (auto& [database, names] : changed) {
@@ -594,7 +602,7 @@ ImportReport CopyRun::Report() const {
   if (copier_ == nullptr) return report;
   for (const auto& [place, why] : copier_->left_out()) report.LeftOut(why, place.second);
   for (const uint64_t database : too_high_) {
-    report.LeftOut("databases above 15, which Holdfast doesn't have", std::to_string(database));
+    report.LeftOut(MissingDatabases(databases_), std::to_string(database));
   }
   for (const std::string& fault : function_faults_) {
     report.LeftOut("libraries of functions: " + fault, {});

@@ -16,6 +16,7 @@
 
 #include "base/status.h"
 #include "config/config.h"
+#include "data/store/record.h"
 #include "net/event_loop.h"
 #include "redis/server_client.h"
 #include "tools/copy/change_events.h"
@@ -99,10 +100,11 @@ class CopyRun {
   std::unique_ptr<KeyCopier> copier_;
   ChangeEvents events_;
   std::set<uint64_t> prepared_;
-  std::set<uint64_t> marked_;        // have kCopyMark
-  std::set<uint64_t> not_empty_;     // had keys before, of an interrupted copy or others
-  std::set<uint64_t> too_high_;      // databases that Holdfast doesn't have
-  std::set<std::string> libraries_;  // that were copied
+  std::set<uint64_t> marked_;     // have kCopyMark
+  std::set<uint64_t> not_empty_;  // had keys before, of an interrupted copy or others
+  uint32_t databases_ = data::kDefaultDatabases;  // that the target has
+  std::set<uint64_t> too_high_;                   // databases that Holdfast doesn't have
+  std::set<std::string> libraries_;               // that were copied
   bool is_from_holdfast_ = false;
   bool reads_functions_ = true;
   std::vector<std::string> function_faults_;

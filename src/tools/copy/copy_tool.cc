@@ -66,7 +66,7 @@ Result<bool> Copy(int argc, char** argv, const char* const* environment, ImportR
   const engine::Config& config = loaded.value().config;
   if (call.target.address.empty()) {
     call.target.address = AddressOf(config);
-    call.tls |= config.port == 0;
+    call.tls |= config.port == 0 && config.tls_port != 0;
   }
   HideSecrets(argc, argv);
   CopyRun run(call, config);

@@ -35,8 +35,6 @@ constexpr size_t kWriteAtOnce = size_t{64} << 10;
 constexpr std::string_view kKeysAtOnce = "5000";
 // What a command does in whatever database is selected.
 constexpr std::string_view kForAllDatabases[] = {"flushall", "swapdb", "function", "script"};
-constexpr std::string_view kOtherDatabase =
-    "commands for databases above 15, which Holdfast doesn't have";
 
 // How elements of a type get their times.
 struct ElementCommands {
@@ -67,6 +65,7 @@ class Feed {
     }
     // Whether the server takes anything from us is known before it gets more.
     Ask({"SELECT", "0"}, {Asked::kLogin, "SELECT"});
+    AskForDatabases();
     if (target_.empty) AskForKeys();
     client_.SendEncoded(std::exchange(output_, {}));
   }
@@ -78,6 +77,7 @@ class Feed {
   struct Asked {
     enum Kind : uint8_t {
       kLogin,
+      kDatabase,
       kCount,
       kKeyspace,
       kKey,
@@ -107,6 +107,14 @@ class Feed {
     const Status& status = client_.status();
     if (status.ok()) return Fill();
     End(client_.has_connected() ? WithAdvice(status.message()) : status);
+  }
+
+  // By SELECT, since the user may lack CONFIG GET.
+  void AskForDatabases() {
+    for (uint32_t database = databases_; database < data::kLogicalDatabases; ++database) {
+      Ask({"SELECT", std::to_string(database)}, {Asked::kDatabase, "SELECT"});
+    }
+    Ask({"SELECT", "0"}, {Asked::kLogin, "SELECT"});
   }
 
   // INFO counts only the partitions of which that node has a copy, and DBSIZE only where the user
@@ -163,7 +171,7 @@ class Feed {
     progress_.At(source_.position(), source_.size(), ++keys_);
     // With commands behind them, none has expired yet.
     const bool puts_off = target_.empty;
-    if (!IsWanted(part, puts_off ? 0 : started_ms_, report_)) return;
+    if (!IsWanted(part, puts_off ? 0 : started_ms_, databases_, report_)) return;
     Select(part.database());
     const Asked asked{Asked::kKey, part.key(), data::TypeOfDump(part.type(), part.value())};
     std::string payload;
@@ -191,7 +199,7 @@ class Feed {
   }
 
   void NoteIndexes() {
-    for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    for (uint32_t db = 0; db < databases_; ++db) {
       for (const auto& request : redis::IndexRequests({}, source_.part().indexes().indexes[db])) {
         index_requests_.emplace_back(db, request);
       }
@@ -228,8 +236,8 @@ class Feed {
     if (FollowTransaction(words[0]) || !IsForUs(words)) return;
     uint64_t to;
     if (EqualsIgnoreCase(words[0], "move") && words.size() == 3 && ParseUint64(words[2], &to) &&
-        to >= data::kLogicalDatabases) {
-      report_->LeftOut(std::string(kOtherDatabase), words[0]);
+        to >= databases_) {
+      report_->LeftOut("commands for " + MissingDatabases(databases_), words[0]);
       return Ask({"DEL", words[1]}, {Asked::kCommand, "DEL"});
     }
     if (const auto instead = data::AsClientsSend(words)) {
@@ -273,20 +281,20 @@ class Feed {
     uint64_t number;
     if (EqualsIgnoreCase(words[0], "select") && words.size() == 2 &&
         ParseUint64(words[1], &number)) {
-      is_elsewhere_ = number >= data::kLogicalDatabases;
+      is_elsewhere_ = number >= databases_;
       return !is_elsewhere_;
     }
     const bool is_for_all =
         std::any_of(std::begin(kForAllDatabases), std::end(kForAllDatabases),
                     [&words](std::string_view name) { return EqualsIgnoreCase(words[0], name); });
     if (!is_elsewhere_ || is_for_all) return true;
-    report_->LeftOut(std::string(kOtherDatabase), words[0]);
+    report_->LeftOut("commands for " + MissingDatabases(databases_), words[0]);
     return false;
   }
 
   // Everything has run: gives the next keys the times that were put off. False when all have them.
   bool AskForTimes() {
-    if (!put_off_.any || times_of_ == data::kLogicalDatabases) return false;
+    if (!put_off_.any || times_of_ == databases_) return false;
     // Commands have selected others since.
     if (cursor_ == "0") Ask({"SELECT", std::to_string(times_of_)}, {Asked::kLogin, "SELECT"});
     Ask({"SCAN", cursor_, "COUNT", kKeysAtOnce}, {Asked::kPage, "SCAN"});
@@ -339,6 +347,9 @@ class Feed {
   void TakeReply(const resp::Reply& reply, const Asked& asked) {
     if (reply.is_error()) return TakeError(reply.string, asked);
     switch (asked.kind) {
+      case Asked::kDatabase:
+        ++databases_;
+        return;
       case Asked::kCount:
       case Asked::kKeyspace:
         if (reply.integer == 0 && reply.string.find("keys=") == std::string::npos) return;
@@ -366,7 +377,9 @@ class Feed {
   }
 
   void TakeError(const std::string& error, const Asked& asked) {
-    if (asked.kind == Asked::kCount && error.starts_with("NOPERM")) return;
+    if (asked.kind == Asked::kDatabase) return;
+    if (asked.kind == Asked::kCount && (asked.name == "SELECT" || error.starts_with("NOPERM")))
+      return;
     // No word of FLUSHALL: whatever it has is somebody else's.
     if (asked.kind == Asked::kCount || asked.kind == Asked::kKeyspace)
       return End(Status::IoError(target_.address + ": it answers " + error));
@@ -408,9 +421,10 @@ class Feed {
   std::deque<std::pair<uint32_t, std::vector<std::string>>>
       index_requests_;  // with their databases
   std::deque<Asked> under_way_;
-  uint32_t database_ = 0;      // of the snapshot's keys
-  bool has_commands_ = false;  // some were sent
-  bool is_elsewhere_ = false;  // they are for a database that Holdfast lacks
+  uint32_t databases_ = data::kDefaultDatabases;  // that the server has
+  uint32_t database_ = 0;                         // of the snapshot's keys
+  bool has_commands_ = false;                     // some were sent
+  bool is_elsewhere_ = false;                     // they are for a database that Holdfast lacks
   // The sizes of output_ and under_way_ at a MULTI whose EXEC hasn't been read. Only during Fill.
   struct Sizes {
     size_t output;

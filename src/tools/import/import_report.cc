@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "config/redact.h"
 #include "data/store/record.h"
 
@@ -48,13 +49,20 @@ std::string ImportReport::LeftOutText() const {
   return text;
 }
 
-bool IsWanted(const data::RdbReader& part, int64_t now_ms, ImportReport* report) {
+std::string MissingDatabases(uint32_t databases) {
+  return fmt::format(
+      "databases above {}, which this Holdfast doesn't have (its option databases allows up to {})",
+      databases - 1, data::kLogicalDatabases);
+}
+
+bool IsWanted(const data::RdbReader& part, int64_t now_ms, uint32_t databases,
+              ImportReport* report) {
   if (part.expire_at_ms() != 0 && part.expire_at_ms() <= now_ms) {
     report->Expired();
     return false;
   }
-  if (part.database() < data::kLogicalDatabases) return true;
-  report->LeftOut("keys of databases above 15, which Holdfast doesn't have", part.key());
+  if (part.database() < databases) return true;
+  report->LeftOut("keys of " + MissingDatabases(databases), part.key());
   return false;
 }
 

@@ -41,7 +41,10 @@ class ImportReport {
 
 // Whether the key that was read last is taken; notes it when it isn't, because it has expired, or
 // because of its database.
-[[nodiscard]] bool IsWanted(const data::RdbReader& part, int64_t now_ms, ImportReport* report);
+[[nodiscard]] bool IsWanted(const data::RdbReader& part, int64_t now_ms, uint32_t databases,
+                            ImportReport* report);
+// For a report: the databases that a target with so many lacks.
+std::string MissingDatabases(uint32_t databases);
 
 // Writes to standard error how far it is: every second on a terminal, elsewhere every ten.
 class ImportProgress {

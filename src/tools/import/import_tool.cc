@@ -98,9 +98,9 @@ Result<Survey> Look(const std::string& path, ImportReport* report) {
   return survey;
 }
 
-Status ImportKey(const data::RdbReader& part, int64_t now_ms, offline::DataImport* import,
-                 ImportReport* report) {
-  if (!IsWanted(part, now_ms, report)) return Status::Ok();
+Status ImportKey(const data::RdbReader& part, int64_t now_ms, uint32_t databases,
+                 offline::DataImport* import, ImportReport* report) {
+  if (!IsWanted(part, now_ms, databases, report)) return Status::Ok();
   data::DumpedValue value;
   const Status read = data::ReadValue(part.type(), part.version(), part.value(), &value);
   if (!read.ok()) {
@@ -141,7 +141,9 @@ Status ImportIntoDirectory(const std::string& path, const engine::Config& config
     if (part.value() == Part::kIndexes)
       ImportIndexes(source.value().part().indexes(), import.value().get(), report);
     if (part.value() != Part::kKey) continue;
-    RETURN_IF_ERROR(ImportKey(source.value().part(), now_ms, import.value().get(), report));
+    RETURN_IF_ERROR(ImportKey(source.value().part(), now_ms,
+                              static_cast<uint32_t>(config.databases), import.value().get(),
+                              report));
     progress.At(source.value().position(), source.value().size(), ++keys);
   }
   progress.End();

@@ -223,6 +223,35 @@ void Keys(ExecContext& ctx) {
   walk.DeleteExpired();
 }
 
+// LOCKLIST [COUNT count]. Each lock has a lease or a session, so other keys aren't looked at.
+void Locklist(ExecContext& ctx) {
+  constexpr int64_t kMostLocks = 10'000;
+  int64_t count = 100;
+  const bool has_count = ctx.args.size() == 3 && EqualsIgnoreCase(ctx.args[1], "COUNT");
+  if (ctx.args.size() != 1 && !has_count) return ctx.Error(engine::kSyntaxError);
+  if (has_count && !ctx.ParseInt(2, &count)) return;
+  if (count < 1 || count > kMostLocks)
+    return ctx.Error("ERR COUNT must be from 1 to 10000; SCAN with TYPE lock finds all");
+  ctx.DependsOnAll();
+  const data::Keyspace& keyspace = ctx.partition().keyspace();
+  Walk walk(ctx);
+  const size_t mark = ctx.reply.Mark();
+  int64_t found = 0;
+  const auto add = [&](const Object* object) {
+    if (!data::IsLock(object->type())) return;
+    Object* const here = walk.table().Find(keyspace.Hash(object->key()));
+    if (here != object || !walk.IsAlive(here)) return;
+    ctx.reply.Bulk(object->key());
+    ++found;
+  };
+  for (size_t i = 0; i < keyspace.leases().size() && found < count; ++i)
+    add(keyspace.leases().at(i).object);
+  const auto& attached = keyspace.Logical(ctx.db())->sessions.all();
+  for (auto it = attached.begin(); it != attached.end() && found < count; ++it) add(it->first);
+  ctx.reply.ArrayAt(mark, static_cast<size_t>(found));
+  walk.DeleteExpired();
+}
+
 void Randomkey(ExecContext& ctx) {
   ctx.DependsOnAll();
   Walk walk(ctx);
@@ -364,6 +393,13 @@ constexpr Row kDatabaseRows[] = {
         .RunsOn(Route::kEveryPartition, Merge::kConcatArrays)
         .Acl(kAclKeyspace | kAclDangerous)
         .Tips("request_policy:all_shards nondeterministic_output_order"),
+    Row("locklist", Locklist, -1, kReadonly, "0.4.0", "[COUNT count]",
+        "Names the locks that are held in this database",
+        "O(N) for N locks, sessions and keys of sessions")
+        .RunsOn(Route::kEveryPartition, Merge::kConcatArrays)
+        .Group("lock")
+        .Acl(kAclLock | kAclDangerous)
+        .Tips("nondeterministic_output"),
     Row("randomkey", Randomkey, 1, kReadonly, "1.0.0", "", "Picks a key of this database at random",
         "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kFirstNonNil)
@@ -381,21 +417,22 @@ constexpr Row kDatabaseRows[] = {
         "Lists some of this database's keys in a slot", "O(count)")
         .RunsOn(Route::kSlot)
         .Tips("nondeterministic_output"),
-    Row("flushdb", Flushdb, -1, kWrite, "1.0.0", "[ASYNC | SYNC | MEMORY [IFEMPTY] | DISK]",
+    Row("flushdb", Flushdb, -1, kWrite | kAudited, "1.0.0",
+        "[ASYNC | SYNC | MEMORY [IFEMPTY] | DISK]",
         "Empties this database, and can move it between disk and memory", "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
         .RunsInEach()
         .Group("server")
         .Acl(kAclKeyspace | kAclDangerous)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
-    Row("flushall", Flushall, -1, kWrite, "1.0.0", "[ASYNC | SYNC]",
+    Row("flushall", Flushall, -1, kWrite | kAudited, "1.0.0", "[ASYNC | SYNC]",
         "Empties every database, and frees the memory in the background", "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
         .RunsInEach()
         .Group("server")
         .Acl(kAclKeyspace | kAclDangerous)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
-    Row("swapdb", Swapdb, 3, kWrite | kFast, "4.0.0", "index1 index2",
+    Row("swapdb", Swapdb, 3, kWrite | kFast | kAudited, "4.0.0", "index1 index2",
         "Exchanges the contents of two databases",
         "O(N) for N partitions and keys that clients wait for or watch")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)

@@ -140,7 +140,8 @@ bool HasAllPartitions(ExecContext& ctx) {
 }
 
 bool HasNumbersLeft(ExecContext& ctx, const data::DatabaseMap& map) {
-  if (map.next < data::kOwnDatabase - data::kLogicalDatabases - data::kMaxHistories) return true;
+  if (map.next < data::kFirstReservedDatabase - data::kLogicalDatabases - data::kMaxHistories)
+    return true;
   ctx.Error("ERR all database numbers of this partition are used up");
   return false;
 }

@@ -155,8 +155,8 @@ bool ParseDatabaseNumber(ExecContext& ctx, size_t i, std::string_view error, int
 }
 
 bool CheckDatabase(ExecContext& ctx, int64_t number, uint32_t* db) {
-  if (number < 0 || number >= int64_t{data::kLogicalDatabases}) {
-    ctx.Error("ERR DB index is out of range");
+  if (const auto why = ctx.partition().host()->WhyNoDatabase(number); !why.empty()) {
+    ctx.Error(why);
     return false;
   }
   *db = static_cast<uint32_t>(number);

@@ -47,7 +47,7 @@ AclVerdict Ask(const AclUser& user, const std::vector<std::string_view>& request
   REQUIRE(command != nullptr);
   if (!command->subcommands.empty()) command = Commands().FindSubcommand(*command, request[1]);
   REQUIRE(command != nullptr);
-  return CheckAcl(user, *command, request);
+  return CheckAcl(user, {command, request, 0});
 }
 
 bool May(const AclUser& user, const std::vector<std::string_view>& request) {
@@ -249,7 +249,7 @@ TEST_CASE("first arguments") {
 
 TEST_CASE("SORT by other keys needs the right to read all") {
   const auto check = [](const AclUser& user, const std::vector<std::string_view>& request) {
-    return std::string(CheckSortAcl(user, *Commands().Find("sort"), request));
+    return std::string(CheckSortAcl(user, {Commands().Find("sort"), request, 0}));
   };
   const AclUser some = Make({"+@all", "~a"});
   CHECK(check(some, {"sort", "a"}).empty());

@@ -51,7 +51,9 @@ TEST_CASE("what is there for Redis's tools is told of when it has no effect") {
   CHECK(Told(&config, "appendonly", "no") ==
         "appendonly 'no' has no effect. Every write goes to the log; durability: os leaves out the "
         "wait for the disk");
-  CHECK(Told(&config, "databases", "32") == "databases '32' has no effect. There are always 16");
+  CHECK(Told(&config, "databases", "32").empty());
+  CHECK(Told(&config, "databases", "64") ==
+        "databases '64' is taken as 32: there are at least 16, and at most 32");
   CHECK(
       Told(&config, "daemonize", "yes").starts_with("daemonize 'yes' has no effect. The process"));
 }

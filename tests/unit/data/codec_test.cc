@@ -144,11 +144,12 @@ TEST_CASE("databases record round trip, cuts and contradictions") {
     map.next = static_cast<uint32_t>(16 + rng.Below(1u << rng.Below(31)));
     for (uint32_t i = 0; i < kLogicalDatabases; ++i) {
       // All different, the last one at times just below next.
-      map.physical[i] = i == 15 ? map.next - 1 : i;
+      map.physical[i] = i == 15 ? map.next - 1 : InitialPhysical(i);
     }
-    std::swap(map.physical[rng.Below(16)], map.physical[rng.Below(16)]);
+    const uint32_t used = round < 100 ? kDefaultDatabases : kLogicalDatabases;
+    std::swap(map.physical[rng.Below(used)], map.physical[rng.Below(used)]);
     if (round % 2 == 1) {
-      map.indexes[rng.Below(16)].push_back({"i", {"SCHEMA", "t", "TAG"}, {"alias"}, map.next});
+      map.indexes[rng.Below(used)].push_back({"i", {"SCHEMA", "t", "TAG"}, {"alias"}, map.next});
     }
     std::string bytes;
     AppendDatabaseMap(&bytes, map);
@@ -175,7 +176,7 @@ TEST_CASE("databases record round trip, cuts and contradictions") {
   CHECK(code(map) == Code::kCorruption);  // 7 twice
   std::string newer;
   AppendDatabaseMap(&newer, DatabaseMap::Initial());
-  newer[0] = kIndexesFormat + 1;
+  newer[0] = kWideFormat + 1;
   CHECK(ParseDatabaseMap(newer, &map).code() == Code::kUnsupported);
 }
 
@@ -378,18 +379,37 @@ TEST_CASE("payloads that nobody writes are refused") {
   CHECK(patch_code(0, uint64_t{1} << 32) == Code::kCorruption);
 }
 
+TEST_CASE("databases above 15 share no number with those that a store of 0.3.0 has flushed") {
+  std::string old(1, kRecordFormat);
+  for (char physical = 16; physical <= 32; ++physical) old += physical;  // the last is `next`
+  DatabaseMap map;
+  REQUIRE(ParseDatabaseMap(old, &map).ok());
+  CHECK(map.physical[16] == kFirstReservedDatabase);
+  CHECK(map.physical[31] == kOwnDatabase - 1);
+  std::string again;
+  AppendDatabaseMap(&again, map);
+  CHECK(again == old);
+  map.physical[16] = map.next++;
+  CHECK((map.WasIssued(kFirstReservedDatabase) && !map.IsLive(kFirstReservedDatabase)));
+}
+
 TEST_CASE("a map of databases has the old format unless one of them is in memory") {
-  for (const uint32_t in_memory : {0u, 1u, 0xffffu, 0x10000u}) {
+  for (const uint32_t in_memory : {0u, 1u, 0xffffu, 0x10000u, 0xffffffffu}) {
     DatabaseMap map = DatabaseMap::Initial();
     map.in_memory = in_memory;
     std::string bytes;
     AppendDatabaseMap(&bytes, map);
-    CHECK(bytes[0] == (in_memory == 0 ? kRecordFormat : kInMemoryFormat));
+    CHECK(bytes[0] == (in_memory == 0        ? kRecordFormat
+                       : in_memory <= 0xffff ? kInMemoryFormat
+                                             : kWideFormat));
     DatabaseMap parsed;
     parsed.in_memory = 2;
-    const bool is_valid = in_memory >> kLogicalDatabases == 0;
-    CHECK(ParseDatabaseMap(bytes, &parsed).ok() == is_valid);
-    CHECK((parsed == map) == is_valid);
+    CHECK(ParseDatabaseMap(bytes, &parsed).ok());
+    CHECK(parsed == map);
+    if (bytes[0] != kInMemoryFormat) continue;
+    bytes.resize(kDefaultDatabases + 2);
+    AppendVarint(&bytes, 0x10000);  // a database that this format lacks
+    CHECK(ParseDatabaseMap(bytes, &parsed).code() == Code::kCorruption);
   }
 }
 

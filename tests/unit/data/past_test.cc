@@ -21,7 +21,7 @@
 namespace holdfast::data {
 namespace {
 
-constexpr uint32_t kPastId = kLogicalDatabases;
+constexpr uint32_t kPastId = kDefaultDatabases;
 // Revision, name, and the value or "-".
 using PastWrite = std::tuple<uint64_t, std::string, std::string>;
 using PastKeys = std::map<std::string, std::pair<uint64_t, std::string>>;

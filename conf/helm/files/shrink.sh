@@ -1,0 +1,52 @@
+#!/bin/sh
+# Removes the nodes of the release $NAME whose pods have the numbers from $REPLICAS on, one at a time.
+# shellcheck disable=SC3040  # busybox knows it
+set -euo pipefail
+
+deadline=$(($(date +%s) + 6 * 3600))
+
+refuse() {
+  echo "$NAME can't shrink to $REPLICAS: $1" >&2
+  exit 1
+}
+
+# ask POD-NUMBER COMMAND…: the reply, or why there is none.
+ask() {
+  host=$NAME-$1.$NAME-nodes
+  shift
+  if [ -e /tls/tls.crt ]; then set -- --tls --cert /tls/tls.crt --key /tls/tls.key --cacert /tls/ca.crt "$@"; fi
+  timeout 20 redis-cli -h "$host" "$@" 2>&1 || true
+}
+
+# Sets `nodes` to CLUSTER NODES of a pod that stays.
+list_nodes() {
+  for pod in $(seq 0 $((REPLICAS - 1))); do
+    nodes=$(ask "$pod" CLUSTER NODES)
+    case $nodes in *myself*) return 0 ;; esac
+  done
+  return 1
+}
+
+if ! list_nodes; then
+  # An upgrade that deletes no pod may be what repairs the cluster.
+  case $(ask "$REPLICAS" PING) in *"Name or service not known"*) exit 0 ;; esac
+  refuse "no node that stays answers ($nodes)"
+fi
+
+surplus=$(echo "$nodes" | sed -n "s/^\([0-9a-f]*\) $NAME-\([0-9]*\)\.$NAME-nodes\..*/\2 \1/p" | awk -v first="$REPLICAS" '$1 >= first' | sort -rn)
+[ -n "$surplus" ] || exit 0
+
+echo "$surplus" | while read -r number id; do
+  for pod in $(seq 0 $((REPLICAS - 1))); do
+    said=$(ask "$pod" CLUSTER READY ALL)
+    [ "$said" = OK ] || refuse "$NAME-$pod would stay, and isn't ready ($said). Repair it first"
+  done
+  said=$(ask 0 CLUSTER REMOVENODE "$id")
+  [ "$said" = OK ] || refuse "$NAME-$number isn't removed ($said). Upgrade again"
+  echo "$NAME-$number gives its data away"
+  until list_nodes && [ "${nodes#*"$id" "$NAME"-}" = "$nodes" ]; do
+    [ "$(date +%s)" -lt "$deadline" ] || refuse "$NAME-$number is still leaving. Upgrade again"
+    sleep 1
+  done
+  echo "$NAME-$number has left"
+done

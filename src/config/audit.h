@@ -1,0 +1,18 @@
+// The audit log: who has run the commands with kAudited, and who has failed to log in. Its lines
+// are part of the server's log (base/log.h), and have no secrets. Any thread.
+#pragma once
+
+#include <string_view>
+
+#include "request/caller.h"
+#include "request/command.h"
+
+namespace holdfast::engine {
+
+// The command has run, and answered `reply`. REQUIRES: it has kAudited.
+void AuditCommand(const Request& request, const Caller& caller, std::string_view reply);
+
+// `means`: "AUTH", "HTTP", "certificate" ….
+void AuditFailedLogin(std::string_view user, std::string_view address, std::string_view means);
+
+}  // namespace holdfast::engine

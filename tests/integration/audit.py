@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""The audit log, and the formats of the log."""
+# also under: asan
+
+import hashlib
+import json
+import re
+import shlex
+
+from harness import Server, equal, main, test, wait_for
+from nodes import cluster, node_id, spread_leaders
+from rest_server import RestServer
+
+ADMIN = {"users": "user admin on >pw ~* &* +@all", "log_format": "json"}
+LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 'hunter2' end)"
+
+
+def audited(*servers: Server) -> list[dict]:
+    lines = [json.loads(line) for server in servers for line in server.log.read_text().splitlines()]
+    return [line for line in lines if line["level"] == "audit"]
+
+
+def address_of(c) -> str:
+    return f"127.0.0.1:{c.socket.getsockname()[1]}"
+
+
+@test
+def each_change_has_one_line_and_no_secret():
+    server = Server(partitions=4, **ADMIN)
+    c = server.client(user="admin", password="pw", db=2)
+    hashed = hashlib.sha256(b"hunter2").hexdigest()
+    for requests, outcome, message in (
+        ([("CONFIG", "SET", "loglevel", "nothing")], "OK", 'CONFIG SET "loglevel" "nothing"'),
+        ([("ACL", "SETUSER", "u", ">hunter2", f"#{hashed}", "<hunter2", "+get")], "OK", 'ACL SETUSER "u"' + ' "(redacted)"' * 3 + ' "+get"'),
+        ([("ACL", "SETUSER", "u", "hunter2")], "ERR", "ACL SETUSER"),
+        ([("ACL", "DELUSER", "u")], "OK", 'ACL DELUSER "u"'),
+        ([("CONFIG", "SET", "requirepass", "hunter2", "hz", 11)], "OK", 'CONFIG SET "requirepass" "(redacted)" "hz" "11"'),
+        ([("CONFIG", "SET", "requirepass", "my", "hunter2", "too")], "ERR", "CONFIG SET"),
+        ([("FUNCTION", "LOAD", LIBRARY)], "OK", 'FUNCTION LOAD "#!lua name=lib"'),
+        ([("FUNCTION", "DELETE", "lib")], "OK", 'FUNCTION DELETE "lib"'),
+        ([("SET", "k", "hunter2"), ("FLUSHALL",)], "OK", "FLUSHALL"),
+        ([("MULTI",), ("FLUSHALL",), ("DISCARD",), ("MULTI",), ("FLUSHDB",), ("EXEC",)], "OK", "FLUSHDB"),
+        ([("EVAL", "redis.call('flushdb')", 0)], "OK", "FLUSHDB"),
+        ([("FLUSHDB", "MEMORY")], "OK", 'FLUSHDB "MEMORY"'),
+    ):
+        before = len(audited(server))
+        c.pipeline(requests)
+        new = [tuple(line[name] for name in ("user", "address", "db", "outcome", "message")) for line in audited(server)[before:]]
+        equal(new, [("admin", address_of(c), "2", outcome, message)])
+    assert "hunter2" not in server.log_text() and hashed not in server.log_text()
+
+
+@test
+def failed_logins_are_counted():
+    server = RestServer(**ADMIN)
+    with server.client() as c:
+        c.pipeline([("AUTH", "admin", "hunter2")] * 1000 + [("HELLO", 3, "AUTH", "hunter2", "admin")])
+        c("ACL", "SETUSER", "web", "off")
+    equal(server.post(["PING"])[0], 401)
+    server.terminate()
+    failed = [line for line in audited(server) if line["outcome"] == "WRONGPASS"]
+    equal({(line["user"], line["message"].split()[2]) for line in failed}, {("admin", "auth"), ("(no such user)", "hello"), ("web", "http")})
+    equal(sum(int((re.findall(r"(\d+) times", line["message"]) or [1])[0]) for line in failed), 1002)
+    assert len(failed) < 100 and "hunter2" not in server.log_text()
+
+
+@test
+def what_clients_type_stays_text():
+    name = b'a"\\\xff\x1b'
+    forged = 'x"\r\n2027-01-01T00:00:00.000+00:00 1 A user="root" FLUSHALL\u2028\t'
+    for form in ("legacy", "logfmt", "json"):
+        server = Server(log_format=form)
+        with server.client() as c:
+            c("ACL", "SETUSER", name, "on", ">pw", "+@all")
+            c("AUTH", name, "pw")
+            c("CONFIG", "SET", "zone", forged)
+            c("EVAL", "redis.log(redis.LOG_WARNING, ARGV[1])", 0, forged)
+        server.terminate()
+        lines = server.log.read_text().split("\n")[:-1]
+        if form == "legacy":
+            equal([line.split()[3] for line in lines if line.split()[2] == "A"], ['user="default"', r'user="a\"\\ÿ\\x1b"'])
+            continue
+        read = [json.loads(line) if form == "json" else dict(word.split("=", 1) for word in shlex.split(line)) for line in lines]
+        equal([line["user"] for line in read if line["level"] == "audit"], ["default", 'a"\\ÿ\\x1b'])
+        assert all(int(line["pid"]) == server.pid and line["timestamp"] and line["message"] for line in read)
+
+
+@test
+def a_cluster_names_the_client_wherever_its_command_runs():
+    nodes = cluster(partitions=3, rebalance="no", **ADMIN)
+    last = node_id(nodes[2])
+    assert any(line["user"] == "(a node)" and line["message"].startswith(f'CLUSTER ADDNODE "{last}"') for line in audited(*nodes))
+    c = nodes[1].client(user="admin", password="pw")
+    c("FLUSHALL")
+    spread_leaders(nodes)
+    c("FLUSHDB")
+    c("CONFIG", "SET", "maxmemory", "1gb")
+    wait_for("a leader", lambda: c.ask("CLUSTER", "REMOVENODE", last) == "OK")
+    mine = {(line["user"], line["message"]) for line in audited(*nodes) if line["address"] == address_of(c) and line["outcome"] == "OK"}
+    equal(mine, {("admin", text) for text in ("FLUSHALL", "FLUSHDB", 'CONFIG SET "maxmemory" "1gb"', f'CLUSTER REMOVENODE "{last}"')})
+
+
+if __name__ == "__main__":
+    main()
