@@ -1,6 +1,7 @@
 #include "admin/deferred.h"
 
 #include "base/check.h"
+#include "config/audit.h"
 #include "engine/client/client_request.h"
 
 namespace holdfast::commands {
@@ -54,6 +55,8 @@ void Deferred::Finish(const std::function<void(resp::Writer&)>& write) {
   caller.address = client_address_;
   caller.name = client_name_;
   caller.acl_user = user_;
+  if (command_->has(engine::kAudited))
+    engine::AuditCommand({command_, args_.args(), db_}, caller, reply);
   home_->CommandDone({command_, args_.args(), db_}, caller,
                      home_->clock().MonotonicNs() - begin_ns_, reply);
   home_->Deliver(address_, std::move(reply));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/log.h"
 #include "base/numbers.h"
@@ -11,7 +12,8 @@
 namespace holdfast::engine {
 namespace {
 
-constexpr size_t kMostAuditBytes = 8192;  // of a command's arguments
+constexpr size_t kAuditArgumentBytes = 1024;
+constexpr size_t kAuditLineBytes = 8192;
 
 // "OK", or the code of the error, whose text may quote a secret.
 std::string_view OutcomeIn(std::string_view reply) {
@@ -20,24 +22,27 @@ std::string_view OutcomeIn(std::string_view reply) {
 
 std::string_view AuditedArgument(const Command& command, Args args, size_t i) {
   const std::string_view arg = args[i];
-  if (command.name == "setuser")
-    return arg.substr(0, 1).find_first_of("><#!") == 0 ? kRedacted : arg;
+  if (command.name == "setuser") {
+    // A password is in the place of the name if that was forgotten.
+    return arg.substr(0, 1).find_first_of(i == 2 ? ">" : "><#!") == 0 ? kRedacted : arg;
+  }
   // Code may have secrets. Its first line names the library.
   if (command.name == "restore" && i == 2) return kRedacted;
   if (command.name == "load") return arg.substr(0, arg.find('\n'));
   return IsSecret(command, args, i) ? kRedacted : arg;
 }
 
-void AppendAuditedArguments(const Command& command, Args args, std::string* text) {
-  for (size_t i = command.parent.empty() ? 1 : 2; i < args.size(); ++i) {
-    const std::string_view arg = AuditedArgument(command, args, i);
-    if (text->size() + arg.size() > kMostAuditBytes) {
-      *text += fmt::format(" ... ({} more arguments)", args.size() - i);
-      return;
-    }
-    *text += ' ';
-    AppendQuoted(arg, text);
+// As many as it takes, so that no argument can push another one out.
+std::vector<std::string> LinesWithArguments(const std::string& name, const Request& request) {
+  std::vector<std::string> lines = {name};
+  for (size_t i = request.command->parent.empty() ? 1 : 2; i < request.args.size(); ++i) {
+    if (lines.back().size() > kAuditLineBytes) lines.push_back(name + " (continued)");
+    const std::string_view arg = AuditedArgument(*request.command, request.args, i);
+    lines.back() += ' ';
+    AppendQuoted(arg.substr(0, kAuditArgumentBytes), &lines.back());
+    if (arg.size() > kAuditArgumentBytes) lines.back() += "...";
   }
+  return lines;
 }
 
 }  // namespace
@@ -52,14 +57,16 @@ void AuditCommand(const Request& request, const Caller& caller, std::string_view
   if (is_own && !(changes_members && outcome == "OK")) return;
   std::string text = ToUpper(FullName(command));
   std::ranges::replace(text, '|', ' ');
-  // Only of arguments that were accepted is it known where their secrets are.
-  if (outcome == "OK") AppendAuditedArguments(command, request.args, &text);
-  LogAudit({},
-           {{"user", std::string(is_own ? "(a node)" : caller.acl_user)},
-            {"address", std::string(caller.address)},
-            {"db", std::to_string(request.db)},
-            {"outcome", std::string(outcome)}},
-           std::move(text));
+  const LogFields fields = {{"user", std::string(is_own ? "(a node)" : caller.acl_user)},
+                            {"address", std::string(caller.address)},
+                            {"db", std::to_string(request.db)},
+                            {"outcome", std::string(outcome)}};
+  if (outcome != "OK") {
+    // Only of arguments that were accepted is it known where their secrets are.
+    return LogAudit(fmt::format("{} {} {} {}", text, outcome, caller.address, caller.acl_user),
+                    fields, text);
+  }
+  for (std::string& line : LinesWithArguments(text, request)) LogAudit({}, fields, std::move(line));
 }
 
 void AuditFailedLogin(std::string_view user, std::string_view address, std::string_view means) {

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/numbers.h"
+#include "config/audit.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gather.h"
 #include "dispatch/missing_commands.h"
@@ -111,6 +112,7 @@ void RunSession(Client* client, const Command& command, Args args, bool in_trans
     }
   }
   if (context.accounts_itself) return;
+  if (command.has(kAudited)) AuditCommand({&command, args, client->db}, CallerOf(*client), reply);
   client->core->CommandDone({&command, args, client->db}, CallerOf(*client),
                             client->core->clock().MonotonicNs() - begin_ns, reply);
 }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "config/audit.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 
@@ -302,7 +301,6 @@ void CoreState::CommandDone(const Request& request, const Caller& caller, int64_
     ++stats.failed;
     if (!caller.error_counted) stats_.CountError(reply.substr(1, reply.find('\r') - 1));
   }
-  if (request.command->has(kAudited)) AuditCommand(request, caller, reply);
   const int64_t us = ns / 1000;
   NoteLatency(request.command->has(kFast) ? "fast-command" : "command", ns);
   if (config_.slowlog_slower_than_us < 0 || us < config_.slowlog_slower_than_us ||

@@ -190,6 +190,7 @@ KeyRequest::Words KeyRequest::WithExpiry(Words command, std::string_view value) 
 }
 
 void KeyRequest::SetRevision(int64_t revision) {
+  if (revision == 0) return;  // the key has expired at once
   response_->AddHeader("ETag", '"' + std::to_string(revision) + '"');
 }
 

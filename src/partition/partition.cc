@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "config/audit.h"
 #include "data/objects/stream_object.h"
 #include "partition/memory/key_use.h"
 #include "partition/reply/gate_waiters.h"
@@ -194,6 +195,10 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (request.command->route == Route::kSession || outcome->deferred) return;
   const int64_t ns = host_->clock().MonotonicNs() - begin_ns - context.paused_ns_;
   const std::string_view reply = std::string_view(*out).substr(begin);
+  // What runs on every partition gets one line, by the first.
+  if (request.command->has(kAudited) &&
+      (request.command->route != Route::kEveryPartition || slots().first == 0))
+    AuditCommand(request, caller, reply);
   if (!context.error_counted_) return Account(request, caller, ns, reply);
   Caller counted = caller;
   counted.error_counted = true;

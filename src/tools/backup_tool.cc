@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "net/address.h"
 #include "offline/chain.h"
 #include "offline/committed_log.h"
 #include "offline/new_node.h"
@@ -78,7 +79,7 @@ Result<BackupCall> ParseBackupCall(int argc, const char* const* argv) {
     const std::string_view word(argv[i]);
     if (const auto address = ValueOf("--backup", argc, argv, &i)) {
       call.login.address = *address;
-      if (address->find(':') == std::string::npos ||
+      if ((address->find(':') == std::string::npos && !net::IsSocketPath(*address)) ||
           !TakeDirectory(argc, argv, &i, &call.directory)) {
         return Status::InvalidArgument(
             "--backup needs a server and a new directory or -, as in --backup 127.0.0.1:6379 "

@@ -47,6 +47,9 @@ def each_change_has_one_line_and_no_secret():
         c.pipeline(requests)
         new = [tuple(line[name] for name in ("user", "address", "db", "outcome", "message")) for line in audited(server)[before:]]
         equal(new, [("admin", address_of(c), "2", outcome, message)])
+    c("ACL", "SETUSER", "#ops", *(f"~{i}" + "x" * 9000 for i in range(20)), "+@all")
+    first, _, last = (line["message"] for line in audited(server)[-3:])
+    assert first.startswith('ACL SETUSER "#ops"') and last.startswith("ACL SETUSER (continued)") and last.endswith('... "+@all"')
     assert "hunter2" not in server.log_text() and hashed not in server.log_text()
 
 

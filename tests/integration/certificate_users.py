@@ -34,7 +34,7 @@ def at_the_tls_port():
             assert c.error("GET", "k").startswith("NOAUTH")
             equal(c("AUTH", "pw"), "OK")
     equal(server.stats()["acl_access_denied_tls_cert"], "2")
-    assert 'A user="stranger"' in server.log_text()
+    assert 'A user="idle"' in server.log_text() and "stranger" not in server.log_text()
     issue(server, "self-signed", "")
     assert not server.takes("self-signed")
     issue(server, "uri", "-CA ca.crt -CAkey ca.key -addext subjectAltName=DNS:app,URI:spiffe://other,URI:spiffe://shop/cart")

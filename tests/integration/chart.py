@@ -21,7 +21,7 @@ tls: {{secretName: certificates, authClients: true}}
 zones: {{enabled: true, podLabel: {ZONE_LABEL}}}
 metrics: {{enabled: true, serviceMonitor: true, alerts: true, labels: {{release: prometheus}}}}
 backup: {{schedule: "30 2 * * *", destination: "remote:/data", secretName: rclone, keepDays: 7}}
-config: {{maxmemory: 500000000, rebalance: false, memory-databases: [1, 2], sentinel-master-name: "$(POD)", etcd-port: 2379}}
+config: {{maxmemory: 500000000, rebalance: false, memory-databases: [1, 2], masteruser: "$(POD)", etcd-port: 2379}}
 image: {{pullSecrets: [registry]}}
 storage: {{className: fast}}
 env: [{{name: HOLDFAST_HZ, value: "20"}}]
@@ -71,6 +71,7 @@ def the_manifest_is_the_default_and_wrong_values_are_refused():
         ("replicas: 0", "replicas"),
         ("replicaCount: 5", "replicaCount"),
         ("config: {port: 1}", "set by the chart"),
+        ("config: {resident_memory: 2gb}", "with dashes"),
         ("backup: {schedule: '@daily'}", "backup.destination"),
         ("metrics: {alerts: true}", "metrics.enabled"),
         ("zones: {enabled: true}", "zones.podLabel"),
@@ -93,7 +94,7 @@ def the_manifest_of_the_third_release_is_adopted_and_shrinks_and_grows():
         rolled_out(api)
         kubelet.client(0, password=PASSWORD)("SET", "greeting", "hello")
         api.do("kubectl", "apply", "--dry-run=server", "-f", ROOT / "conf/kubernetes.yaml")
-        api.do("helm", "install", "holdfast", CHART, "--take-ownership", "--force-conflicts")
+        api.do("helm", "install", "holdfast", CHART, "--take-ownership", "--server-side=false")
         has_nodes(api, kubelet, 3)
 
         with kubelet.client(1, password=PASSWORD) as c:
@@ -111,8 +112,16 @@ def the_manifest_of_the_third_release_is_adopted_and_shrinks_and_grows():
         api.do("kubectl", "delete", "pvc", "data-holdfast-1", "data-holdfast-2")
         api.do("helm", "upgrade", "holdfast", CHART, "--set", "replicas=4")
         has_nodes(api, kubelet, 4)
-        api.do("helm", "rollback", "holdfast")
-        has_nodes(api, kubelet, 1)
+        with kubelet.client(0, password=PASSWORD) as c:
+            c("CONFIG", "SET", "requirepass", "unknown to the job")
+            equal(upgrade(4)[0], 0)
+            equal(upgrade(3)[0], 1)
+            assert "no node that stays answers" in kubelet.jobs[-1].log.read_text()
+            equal(api.run("helm", "rollback", "holdfast", 1)[0], 1)
+            assert "holdfast-3 may exist" in kubelet.jobs[-1].log.read_text()
+            c("CONFIG", "FORGET", "requirepass")
+        api.do("helm", "rollback", "holdfast", 1)
+        has_nodes(api, kubelet, 3)
 
 
 def define(api: Kubernetes, kind: str) -> None:
@@ -145,7 +154,7 @@ def one_node_with_tls_zones_metrics_and_backups_becomes_a_cluster():
                 kubelet.client(0, password=PASSWORD, tls=tls)("SET", "greeting", "hello")
             has_nodes(api, kubelet, replicas, tls=tls)
         with kubelet.client(1, password=PASSWORD, tls=tls) as c:
-            names = ("zone", "maxmemory", "rebalance", "memory-databases", "sentinel-master-name", "hz")
+            names = ("zone", "maxmemory", "rebalance", "memory-databases", "masteruser", "hz")
             equal([c.config(name) for name in names], ["zone-1", "500000000", "no", "1 2", "$(POD)", "20"])
         with urllib.request.urlopen(f"https://{kubelet.network.hosts[1]}:7380/metrics", context=tls, timeout=60) as page:
             assert b"holdfast_server_has_leader" in page.read()

@@ -334,7 +334,7 @@ def a_follower_shows_the_cluster_and_its_state():
         c("MSET", "a", 1, "b", 2)
         log_in(browser, follower)
         state_is("good", "All 3 nodes")
-        shown(browser, "#now", "none\nlast backup")
+        shown(browser, "#now", "unknown\nlast backup")
         equal({(row[2], row[3], row[7][-9:]) for row in rows(browser, "#nodes")}, {(c.info()["holdfast_version"], z, "of 100 MB") for z in ("a", "b", NASTY)})
         with working(lambda: c.pipeline([("GET", "a")] * 1000)):
             shown(browser, "#now", " k\ncommands a second")

@@ -11,6 +11,7 @@ import ssl
 import stat
 import subprocess
 import time
+import traceback
 import urllib.request
 from pathlib import Path
 
@@ -50,7 +51,7 @@ class Kubernetes(contextlib.ExitStack):
             "kube-apiserver",
             f"--etcd-servers=http://127.0.0.1:{etcd_port} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={port} "
             "--endpoint-reconciler-type=none --tls-cert-file=api.crt --tls-private-key-file=api.key --client-ca-file=ca.crt "
-            "--service-account-key-file=api.key --service-account-signing-key-file=api.key --service-account-issuer=test",
+            "--service-account-key-file=api.crt --service-account-signing-key-file=api.key --service-account-issuer=test",
         )
         wait_for("the API server", lambda: self.run("kubectl", "label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")[0] == 0, 60)
         self._launch(
@@ -111,8 +112,10 @@ class Kubelet:
         for pod in pods:
             try:
                 self._step(pod)
-            except urllib.error.HTTPError as error:
-                assert error.code in (404, 409), error.read()  # it has just been deleted
+            except Exception as error:
+                if getattr(error, "code", 0) not in (404, 409):  # else it has just been deleted
+                    traceback.print_exc()  # the test only sees a pod that doesn't come
+                    raise
         time.sleep(0.2)
 
     def _step(self, pod: dict) -> None:
@@ -180,7 +183,7 @@ class Kubelet:
         return container
 
     def _mount(self, container: Container, volume: dict, place: Path) -> None:
-        place.mkdir(exist_ok=True)
+        place.mkdir(parents=True, exist_ok=True)
         os.chown(place, 999, 999)
         if secret := volume.get("secret"):
             for name, text in self.api.secret(secret["secretName"]).items():

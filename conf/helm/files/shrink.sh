@@ -29,8 +29,15 @@ list_nodes() {
 
 if ! list_nodes; then
   # An upgrade that deletes no pod may be what repairs the cluster.
-  case $(ask "$REPLICAS" PING) in *"Name or service not known"*) exit 0 ;; esac
-  refuse "no node that stays answers ($nodes)"
+  [ "$REPLICAS_BEFORE" -le "$REPLICAS" ] || refuse "no node that stays answers ($nodes)"
+  # That number is unknown to `helm template`, and old in a rollback.
+  for pod in $(seq "$REPLICAS" $((REPLICAS + 50))); do
+    case $(ask "$pod" PING) in
+      *"Name or service not known"*) ;;
+      *) refuse "$NAME-$pod may exist, and no node that stays answers ($nodes)" ;;
+    esac
+  done
+  exit 0
 fi
 
 surplus=$(echo "$nodes" | sed -n "s/^\([0-9a-f]*\) $NAME-\([0-9]*\)\.$NAME-nodes\..*/\2 \1/p" | awk -v first="$REPLICAS" '$1 >= first' | sort -rn)

@@ -6,6 +6,11 @@
 {{ .Values.secret.name | default .Release.Name }}
 {{- end }}
 
+{{- /* The installed release's number of nodes, or nothing. By the annotation, since `kubectl scale` removes no node. */}}
+{{- define "holdfast.nodes" -}}
+{{ dig "metadata" "annotations" "holdfast/nodes" "" (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
+{{- end }}
+
 {{- /* What the pods of nodes and of jobs have in common. */}}
 {{- define "holdfast.pod" -}}
 enableServiceLinks: false

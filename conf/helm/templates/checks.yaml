@@ -8,7 +8,10 @@
 {{- $own = concat $own (list "http-port" "http-bind" "http-tls" "etcd-tls" "tls-port" "tls-cluster" "tls-cert-file" "tls-key-file" "tls-ca-cert-file" "tls-auth-clients") }}
 {{- if $values.zones.enabled }}{{ $own = append $own "zone" }}{{ end }}
 {{- range $name, $_ := $values.config }}
-  {{- if has ($name | lower | replace "_" "-") $own }}
+  {{- if not (regexMatch "^[-a-z0-9]+$" $name) }}
+    {{- fail (printf "config.%s: write an option's name in lower case, with dashes" $name) }}
+  {{- end }}
+  {{- if has $name $own }}
     {{- fail (printf "config.%s is set by the chart: leave it out, and see the values secret, tls, zones and metrics" $name) }}
   {{- end }}
 {{- end }}
@@ -26,8 +29,7 @@
   {{- fail "before 1.35, Kubernetes doesn't tell a pod its zone: have an admission plugin or webhook put it into a label, and name that in zones.podLabel" }}
 {{- end }}
 
-{{- /* By the annotation, since `kubectl scale` removes no node. */}}
-{{- with dig "metadata" "annotations" "holdfast/nodes" "" (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
+{{- with include "holdfast.nodes" . }}
   {{- range untilStep (int .) (int $values.replicas) 1 }}
     {{- $pod := printf "%s-%d" $.Release.Name . }}
     {{- if and (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (print "data-" $pod)) (not (lookup "v1" "Pod" $.Release.Namespace $pod)) }}

@@ -23,6 +23,7 @@ spec:
           env:
             - {name: NAME, value: {{ .Release.Name }}}
             - {name: REPLICAS, value: "{{ .Values.replicas }}"}
+            - {name: REPLICAS_BEFORE, value: "{{ include "holdfast.nodes" . | default 0 }}"}
             - name: REDISCLI_AUTH
               {{ include "holdfast.password" . }}
           resources: {{- toYaml .Values.jobResources | nindent 12 }}

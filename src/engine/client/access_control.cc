@@ -234,9 +234,13 @@ AclUserPtr AccessControl::FirstUserOf(std::span<const std::string> names) const 
 
 void AccessControl::LogFailedLogin(const Client& client, std::string_view reason,
                                    std::string_view name, std::string_view means) {
-  // A typed name that no user has may be a password.
-  const bool may_show = reason != "auth" || users_.Find(name) != nullptr;
-  AuditFailedLogin(may_show ? name : "(no such user)", client.address, means);
+  if (users_.Find(name) != nullptr) {
+    AuditFailedLogin(name, client.address, means);
+  } else if (reason == "auth") {
+    AuditFailedLogin("(no such user)", client.address, means);  // the name may be a password
+  } else if (!IsLoopback(client.address)) {  // health checks show the node's own certificate
+    AuditFailedLogin(name, client.address, means);
+  }
   AclLogEntry entry;
   entry.reason = reason;
   entry.context = client.in_multi ? "multi" : "toplevel";

@@ -54,7 +54,7 @@ function showState([kind, state, remedy]) {
 }
 
 const since = (time) => seconds(Math.max(0, Date.now() / 1000 - time));
-const ago = (time) => (time ? `${since(time)} ago` : 'none');
+const ago = (time) => (time ? `${since(time)} ago` : 'unknown');
 
 function showNow(nodes, isServing) {
   const heard = nodes.filter((node) => node.version);
@@ -65,9 +65,9 @@ function showNow(nodes, isServing) {
     'commands a second': short(sum('commands-per-second')),
     clients: short(sum('clients')),
     keys: knowsKeys ? short(sum('led-keys')) : '?',
-    [nodes.length > 1 ? `of memory, at ${heard.length} of ${nodes.length} nodes` : 'of memory']: bytes(sum('memory')),
+    [nodes.length > 1 ? `memory, ${heard.length} of ${nodes.length} nodes` : 'of memory']: bytes(sum('memory')),
     'last backup': ago(Math.max(...all('backup-time'))),
-    'last scrub of all copies': ago(Math.min(...all('scrub-time'))),
+    'last scrub': ago(Math.min(...all('scrub-time'))),
   };
   $('#now').replaceChildren(...Object.entries(tiles).map(([name, value]) => make('div', {}, make('b', {}, value), name)));
 }

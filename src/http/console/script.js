@@ -208,7 +208,7 @@ function showHistory(info) {
     return;
   }
   $('#load .charts').replaceChildren(
-    chart('Commands a second', samples, { now: 'commands' }, short),
+    chart('Commands run here a second', samples, { now: 'commands' }, short),
     chart('Slowest of a hundred', samples, { commands: 'p99_us', 'log syncs': 'sync_p99_us' }, micros),
     chart('Traffic a second', samples, { in: 'input_bytes', out: 'output_bytes' }, bytes),
     chart('Memory', samples, { now: 'memory' }, bytes),
