@@ -12,7 +12,7 @@ import urllib.request
 import yaml
 from harness import BINARY, ROOT, Server, clean_environment, equal, long, main, temp_dir, test, wait_for, working
 from images import can_try
-from kube import ZONE_LABEL, Kubelet, Kubernetes, program
+from kube import CORE, ZONE_LABEL, Kubelet, Kubernetes, program
 
 CHART = ROOT / "conf/helm"
 PASSWORD = "b1d7$(a)"
@@ -50,8 +50,14 @@ def rolled_out(api: Kubernetes) -> None:
 
 
 def has_nodes(api: Kubernetes, kubelet: Kubelet, count: int, **login) -> None:
+    # `rollout status` also counts pods that are being deleted.
+    def is_over() -> bool:
+        revision = api.ask("/apis/apps/v1/namespaces/default/statefulsets/holdfast")["status"]["updateRevision"]
+        pods = [(pod["metadata"], pod["status"]["phase"]) for pod in api.ask(f"{CORE}/pods?labelSelector=app")["items"]]
+        return [(about["labels"]["controller-revision-hash"], about.get("deletionTimestamp"), phase) for about, phase in pods] == [(revision, None, "Running")] * count
+
     rolled_out(api)
-    wait_for("no other pod", lambda: sum(name.count("-") == 1 for name in list(kubelet.running)) == count)
+    wait_for("all pods are new", is_over, 60)
     for number in range(count):
         with kubelet.client(number, password=PASSWORD, **login) as c:
             wait_for(f"{count} voters", lambda c=c: f"voters={count},learners=0" in c.info("raft")["partition_0"])
