@@ -22,6 +22,16 @@ bool MayChangeOtherDatabases(const Command& command) {
   return RunsScript(command) || (command.has(kDenyOom) && (command.acl & kAclKeyspace) != 0);
 }
 
+// What runs on every partition gets one line, by the first.
+bool IsAuditedBy(const Command& command, SlotRange slots) {
+  return command.has(kAudited) && (command.route != Route::kEveryPartition || slots.first == 0);
+}
+
+Caller WithErrorCounted(Caller caller) {
+  caller.error_counted = true;
+  return caller;
+}
+
 }  // namespace
 
 Partition::Partition(Options options)
@@ -195,14 +205,9 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (request.command->route == Route::kSession || outcome->deferred) return;
   const int64_t ns = host_->clock().MonotonicNs() - begin_ns - context.paused_ns_;
   const std::string_view reply = std::string_view(*out).substr(begin);
-  // What runs on every partition gets one line, by the first.
-  if (request.command->has(kAudited) &&
-      (request.command->route != Route::kEveryPartition || slots().first == 0))
-    AuditCommand(request, caller, reply);
+  if (IsAuditedBy(*request.command, slots())) AuditCommand(request, caller, reply);
   if (!context.error_counted_) return Account(request, caller, ns, reply);
-  Caller counted = caller;
-  counted.error_counted = true;
-  Account(request, counted, ns, reply);
+  Account(request, WithErrorCounted(caller), ns, reply);
 }
 
 void Partition::RunWithWanted(const Request& request, const Caller& caller,

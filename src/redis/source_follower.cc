@@ -372,6 +372,7 @@ void SourceFollower::AddKey() {
 }
 
 void SourceFollower::AddIndexes(uint32_t db, const data::IndexDefinitions& indexes) {
+  if (indexes.empty()) return;  // this server may lack the database
   batch_db_ = db;
   resp::AppendRequest(&batch_, {"SELECT", std::to_string(db)});
   for (const auto& request : IndexRequests({}, indexes)) resp::AppendRequest(&batch_, request);

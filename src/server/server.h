@@ -76,6 +76,8 @@ class Server final : private commands::Process {
   static std::vector<Door> DoorsOf(const engine::Config& config);
   // Binds the doors of `config` that aren't open yet, and listens on them if `listen` is set.
   Result<std::vector<BoundDoor>> Bind(const engine::Config& config, bool listen) const;
+  // Finds a port that is taken, before anything is loaded.
+  Status TryDoors(const engine::Config& config) const;
   // Has the cores accept at these doors. Only while no client can change them.
   void OpenDoors(std::vector<BoundDoor> doors);
   // Has core 0 accept at the Unix socket, if there is to be one.

@@ -230,7 +230,7 @@ def an_aclfile_that_was_edited():
         equal(c("ACL", "LOAD"), "OK")
         equal(c("AUTH", "carol", "x"), "OK")
     server.restart()
-    equal(len(lines_with(server, "ACL LOAD")), 1)
+    equal(len(lines_with(server, "ACL LOAD puts")), 1)
 
 
 @test

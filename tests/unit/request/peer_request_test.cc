@@ -172,7 +172,7 @@ TEST_CASE("requests without their parts are refused") {
   CHECK(refused(Transaction(), static_cast<PeerRequestType>(0)));
   CHECK(refused(Transaction(), static_cast<PeerRequestType>(5)));
   PeerRequest foreign = Transaction();
-  foreign.commands[0].db = 16;
+  foreign.commands[0].db = 32;
   CHECK(refused(std::move(foreign), PeerRequestType::kTransaction));
 }
 

@@ -19,7 +19,8 @@ std::string Checked(std::vector<std::string> arguments) {
 }  // namespace
 
 TEST_CASE("--check-config finds what doesn't fit together") {
-  CHECK(Checked({"--port", "0"}) == "port and tls-port are both 0: clients need one of them");
+  CHECK(Checked({"--port", "0"}) ==
+        "port and tls-port are both 0: clients need one of them, or a unixsocket");
   CHECK(Checked({"--port", "7", "--cluster-port", "7"}) ==
         "port and cluster-port are both 7: each needs a port of its own");
   const std::string lone = "cluster-nodes, bootstrap and join need a cluster-port";
