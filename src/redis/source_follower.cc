@@ -352,8 +352,10 @@ void SourceFollower::PumpSnapshot() {
     if (is_library) return ChangeLibraries({"FUNCTION", "LOAD", "REPLACE", snapshot_.library()});
     if (part.value() == data::RdbReader::Part::kIndexes) {
       if (!snapshot_.indexes().HasIndexes()) return CopyIndexes();
-      for (uint32_t db = 0; db < data::kLogicalDatabases; ++db)
-        AddIndexes(db, snapshot_.indexes().indexes[db]);
+      for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+        const data::IndexDefinitions& indexes = snapshot_.indexes().indexes[db];
+        if (!indexes.empty()) AddIndexes(db, indexes);  // this server may lack the other databases
+      }
     }
     if (part.value() == data::RdbReader::Part::kEnd) part_ = Part::kMark;
   }
@@ -372,7 +374,6 @@ void SourceFollower::AddKey() {
 }
 
 void SourceFollower::AddIndexes(uint32_t db, const data::IndexDefinitions& indexes) {
-  if (indexes.empty()) return;  // this server may lack the database
   batch_db_ = db;
   resp::AppendRequest(&batch_, {"SELECT", std::to_string(db)});
   for (const auto& request : IndexRequests({}, indexes)) resp::AppendRequest(&batch_, request);
