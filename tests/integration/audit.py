@@ -15,8 +15,13 @@ ADMIN = {"users": "user admin on >pw ~* &* +@all", "log_format": "json"}
 LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 'hunter2' end)"
 
 
+def log_of(server: Server) -> str:
+    """Without the notice about fibers that ASan writes to standard error."""
+    return re.sub(r"^==\d+==WARNING: ASan doesn't fully support makecontext.*\n", "", server.log.read_text(), flags=re.M)
+
+
 def audited(*servers: Server) -> list[dict]:
-    lines = [json.loads(line) for server in servers for line in server.log.read_text().splitlines()]
+    lines = [json.loads(line) for server in servers for line in log_of(server).splitlines()]
     return [line for line in lines if line["level"] == "audit"]
 
 
@@ -79,7 +84,7 @@ def what_clients_type_stays_text():
             c("CONFIG", "SET", "zone", forged)
             c("EVAL", "redis.log(redis.LOG_WARNING, ARGV[1])", 0, forged)
         server.terminate()
-        lines = server.log.read_text().split("\n")[:-1]
+        lines = log_of(server).split("\n")[:-1]
         if form == "legacy":
             equal([line.split()[3] for line in lines if line.split()[2] == "A"], ['user="default"', r'user="a\"\\ÿ\\x1b"'])
             continue
