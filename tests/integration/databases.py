@@ -31,6 +31,7 @@ def there_are_16_to_32():
         server = Server(databases=wanted)
         with server.client() as c:
             equal((c.config("databases"), c("SELECT", count - 1), f"is taken as {count}" in server.log_text()), (str(count), "OK", wanted != count))
+            assert "immutable" in c.error("CONFIG", "SET", "databases", 17)
             for request in (("SELECT",), ("MOVE", "k"), ("COPY", "k", "l", "DB"), ("SWAPDB", 0), ("EVAL", "redis.call('SELECT', ARGV[1])", 0)):
                 assert "out of range" in c.error(*request, count)
             c.pipeline([("MULTI",), ("SELECT", count), ("SET", "k", 1), ("EXEC",)])

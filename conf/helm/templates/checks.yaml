@@ -33,7 +33,7 @@
   {{- range untilStep (int .) (int $values.replicas) 1 }}
     {{- $pod := printf "%s-%d" $.Release.Name . }}
     {{- if and (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (print "data-" $pod)) (not (lookup "v1" "Pod" $.Release.Namespace $pod)) }}
-      {{- fail (printf "the claim data-%s is left from a node that was removed, and can't join again: kubectl -n %s delete pvc data-%s" $pod $.Release.Namespace $pod) }}
+      {{- fail (printf "the claim data-%s has no pod. If CLUSTER NODES lists its node, keep the claim and start the pod with kubectl scale. If not, the node was removed and can't join again: kubectl -n %s delete pvc data-%s" $pod $.Release.Namespace $pod) }}
     {{- end }}
   {{- end }}
 {{- end }}
