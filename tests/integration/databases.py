@@ -25,6 +25,11 @@ def fill(server: Server) -> None:
             equal(c.pipeline([("SELECT", db), ("MSET", "a", db, "b", -db)]), ["OK", "OK"])
 
 
+def copy(source: Server, target: Server) -> str:
+    command = [BINARY, "--copy", f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{target.port}"]
+    return subprocess.check_output(command, input="\n", env=clean_environment(), stderr=subprocess.STDOUT, text=True, timeout=120)
+
+
 @test
 def there_are_16_to_32():
     for wanted, count in ((1, 16), (20, 20), (256, 32)):
@@ -73,8 +78,7 @@ def they_move_in_from_redis_and_out():
     wanted = contents(redis)
     follower, copied, imported, small = (Server(databases=count) for count in (32, 32, 32, 30))
     follow(follower, redis)
-    copy = [BINARY, "--copy", f"redis://127.0.0.1:{redis.port}", "--to", f"127.0.0.1:{copied.port}"]
-    subprocess.run(copy, input=b"\n", env=clean_environment(), check=True, capture_output=True, timeout=120)
+    copy(redis, copied)
     file, folder, back = redis.snapshot(), temp_dir(), Redis(databases=32)
     equal(import_data(file, "--to", f"127.0.0.1:{imported.port}")[0], 0)
     equal(import_data(file, "--dir", folder, "--databases", 32)[0], 0)
@@ -83,6 +87,21 @@ def they_move_in_from_redis_and_out():
         equal(contents(server), wanted)
     code, said = import_data(file, "--to", f"127.0.0.1:{small.port}")
     assert code == 2 and "left out 4: keys of databases above 29" in said, said
+
+
+@test
+def indexes_of_missing_databases_are_reported():
+    source, copied, imported, folder = Server(databases=32, dbfilename="keys.rdb"), Server(), Server(), temp_dir()
+    for db, name in ((15, "kept"), (16, "beyond")):
+        source.client(db=db)("FT.CREATE", name, "SCHEMA", "t", "TAG")
+    source.client()("SAVE")
+    for target in (("--to", f"127.0.0.1:{imported.port}"), ("--dir", folder)):
+        code, said = import_data(source.directory / "keys.rdb", *target)
+        assert code == 2 and "left out 1: indexes of databases above 15" in said and "beyond" in said, said
+    said = copy(source, copied)
+    assert "The index beyond isn't copied: the target refuses SELECT 16" in said, said
+    for server in (copied, imported, Server(folder)):
+        equal(server.client(db=15)("FT._LIST"), source.client(db=15)("FT._LIST"))
 
 
 @test

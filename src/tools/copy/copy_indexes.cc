@@ -31,20 +31,28 @@ Result<std::string> CopyIndex(const std::string& name, redis::ServerClient* sour
   return std::string();
 }
 
+Result<bool> SelectIfThere(uint64_t database, redis::ServerClient* server) {
+  const Result<resp::Reply> selected = server->Ask({"SELECT", std::to_string(database)});
+  RETURN_IF_ERROR(selected.status());
+  // Some servers have only the first, and no SELECT.
+  return !selected.value().is_error() || database == 0;
+}
+
 Status CopyIndexesOf(uint64_t database, redis::ServerClient* source, redis::ServerClient* target,
                      absl::FunctionRef<void(const std::string&)> say) {
-  for (redis::ServerClient* const side : {source, target}) {
-    const Result<resp::Reply> selected = side->Ask({"SELECT", std::to_string(database)});
-    RETURN_IF_ERROR(selected.status());
-    // Some servers have only the first, and no SELECT.
-    if (selected.value().is_error() && database != 0) return Status::Ok();
-  }
+  const Result<bool> source_has_it = SelectIfThere(database, source);
+  if (!source_has_it.ok() || !source_has_it.value()) return source_has_it.status();
+  const Result<bool> target_has_it = SelectIfThere(database, target);
+  RETURN_IF_ERROR(target_has_it.status());
   const Result<resp::Reply> names = source->Ask({"FT._LIST"});
   RETURN_IF_ERROR(names.status());
   if (database == 0 && names.value().string.starts_with("NOPERM"))
     say("Its indexes can't be read, and aren't copied: " + names.value().string);
   for (const resp::Reply& name : names.value().elements) {
-    const Result<std::string> fault = CopyIndex(name.string, source, target);
+    const Result<std::string> fault =
+        target_has_it.value() ? CopyIndex(name.string, source, target)
+                              : "the target refuses SELECT " + std::to_string(database) +
+                                    ". Check its option databases and the user's rights";
     RETURN_IF_ERROR(fault.status());
     if (!fault.value().empty()) say("The index " + name.string + " isn't copied: " + fault.value());
   }

@@ -199,6 +199,7 @@ class Feed {
   }
 
   void NoteIndexes() {
+    NoteIndexesLeftOut(source_.part().indexes(), databases_, report_);
     for (uint32_t db = 0; db < databases_; ++db) {
       for (const auto& request : redis::IndexRequests({}, source_.part().indexes().indexes[db])) {
         index_requests_.emplace_back(db, request);

@@ -66,6 +66,13 @@ bool IsWanted(const data::RdbReader& part, int64_t now_ms, uint32_t databases,
   return false;
 }
 
+void NoteIndexesLeftOut(const data::DatabaseMap& map, uint32_t databases, ImportReport* report) {
+  for (uint32_t db = databases; db < data::kLogicalDatabases; ++db) {
+    for (const data::IndexDefinition& index : map.indexes[db])
+      report->LeftOut("indexes of " + MissingDatabases(databases), index.name);
+  }
+}
+
 ImportProgress::ImportProgress()
     : is_terminal_(isatty(STDERR_FILENO) == 1), said_ms_(SystemClock()->MonotonicMs()) {}
 

@@ -43,6 +43,8 @@ class ImportReport {
 // because of its database.
 [[nodiscard]] bool IsWanted(const data::RdbReader& part, int64_t now_ms, uint32_t databases,
                             ImportReport* report);
+// Notes the indexes of the databases that a target with so many lacks.
+void NoteIndexesLeftOut(const data::DatabaseMap& map, uint32_t databases, ImportReport* report);
 // For a report: the databases that a target with so many lacks.
 std::string MissingDatabases(uint32_t databases);
 

@@ -111,9 +111,10 @@ Status ImportKey(const data::RdbReader& part, int64_t now_ms, uint32_t databases
   return import->Put(part.database(), part.key(), value, part.expire_at_ms());
 }
 
-void ImportIndexes(const data::DatabaseMap& map, offline::DataImport* import,
+void ImportIndexes(const data::DatabaseMap& map, uint32_t databases, offline::DataImport* import,
                    ImportReport* report) {
-  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+  NoteIndexesLeftOut(map, databases, report);
+  for (uint32_t db = 0; db < databases; ++db) {
     for (const data::IndexDefinition& index : map.indexes[db]) {
       const std::string why = search::WhyInvalid(index.words);
       why.empty() ? import->AddIndex(db, index) : report->LeftOut(why, index.name);
@@ -129,6 +130,7 @@ Status ImportIntoDirectory(const std::string& path, const engine::Config& config
   Result<ImportSource> source = ImportSource::Open(storage::PosixFileSystem(), path);
   RETURN_IF_ERROR(source.status());
   const int64_t now_ms = SystemClock()->WallMs();
+  const auto databases = static_cast<uint32_t>(config.databases);
   ImportProgress progress;
   uint64_t keys = 0;
   while (true) {
@@ -139,11 +141,10 @@ Status ImportIntoDirectory(const std::string& path, const engine::Config& config
       report->LeftOut("libraries of functions: load them with FUNCTION LOAD", {});
     }
     if (part.value() == Part::kIndexes)
-      ImportIndexes(source.value().part().indexes(), import.value().get(), report);
+      ImportIndexes(source.value().part().indexes(), databases, import.value().get(), report);
     if (part.value() != Part::kKey) continue;
-    RETURN_IF_ERROR(ImportKey(source.value().part(), now_ms,
-                              static_cast<uint32_t>(config.databases), import.value().get(),
-                              report));
+    RETURN_IF_ERROR(
+        ImportKey(source.value().part(), now_ms, databases, import.value().get(), report));
     progress.At(source.value().position(), source.value().size(), ++keys);
   }
   progress.End();
