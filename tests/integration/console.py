@@ -377,6 +377,8 @@ def locks_and_the_groups_of_a_stream_are_shown():
         browser.click("#names button")
         shown(browser, "#groups", "Pending")
         equal(rows(browser, "#groups"), [[NASTY, "1-1", "1", "1", "1"]])
+        c("LOCK", b"c\xff", "owner", 600_000)
+        shown(browser, "#locks", r"c\xff")
         browser.type("#locks-database", "20")
         shown(browser, "#locks", "out of range")
         equal((browser.run("return document.title"), browser.complaints()), ("Holdfast", []))

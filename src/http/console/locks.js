@@ -5,7 +5,10 @@ let locksTurn = 0;
 
 // One row for each holder.
 function lockRows(name, reply) {
-  if (reply instanceof Refused) return [[make('code', {}, name), faint(reply.message), '', '', '']];
+  const withoutHolders = (why) => [[make('code', {}, name), faint(why), '', '', '']];
+  if (reply instanceof Refused) return withoutHolders(reply.message);
+  // Such a name is escaped by decodeText, and JSON can't carry its bytes back.
+  if (reply === null && /\\x[89a-f][0-9a-f]/.test(name)) return withoutHolders("The name isn't UTF-8: use LOCKINFO in redis-cli.");
   if (reply === null) return []; // released meanwhile
   const lock = new Map(pairs(reply));
   const holders = lock.get('holders') ?? [[lock.get('owner'), lock.get('token'), lock.get('remaining-ms')]];
