@@ -1,7 +1,5 @@
 #include "http/key_request.h"
 
-#include <absl/strings/str_split.h>
-
 #include <utility>
 
 #include "base/numbers.h"
@@ -46,17 +44,13 @@ Status KeyRequest::Parse() {
   if (puts && !request_.Header("Content-Range").empty()) {
     return Status::InvalidArgument("ERR PUT takes the whole value: leave out Content-Range");
   }
-  for (const auto parameter :
-       absl::StrSplit(std::string(request_.Query()), '&', absl::SkipEmpty())) {
-    const std::pair<std::string, std::string> sides =
-        absl::StrSplit(parameter, absl::MaxSplits('=', 1));
-    const std::string name = ToLower(sides.first);
+  for (const auto& [name, value] : request_.Parameters()) {
     const bool may_expire = puts && expiry_.empty();
     if (name == "db" && !database_.has_value()) {
-      database_ = Unescaped(sides.second);
+      database_ = value;
     } else if (may_expire && (name == "ex" || name == "px" || name == "exat" || name == "pxat")) {
-      expiry_ = {name, Unescaped(sides.second)};
-    } else if (may_expire && name == "keepttl" && sides.second.empty()) {
+      expiry_ = {name, value};
+    } else if (may_expire && name == "keepttl" && value.empty()) {
       expiry_ = {name};
     } else {
       return Status::InvalidArgument(

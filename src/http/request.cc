@@ -1,5 +1,7 @@
 #include "http/request.h"
 
+#include <absl/strings/str_split.h>
+
 #include <charconv>
 
 #include "base/numbers.h"
@@ -10,6 +12,16 @@ namespace holdfast::http {
 std::string_view Request::Query() const {
   const size_t mark = target.find('?');
   return mark == std::string_view::npos ? std::string_view() : target.substr(mark + 1);
+}
+
+std::vector<std::pair<std::string, std::string>> Request::Parameters() const {
+  std::vector<std::pair<std::string, std::string>> parameters;
+  for (const auto parameter : absl::StrSplit(std::string(Query()), '&', absl::SkipEmpty())) {
+    const std::pair<std::string, std::string> sides =
+        absl::StrSplit(parameter, absl::MaxSplits('=', 1));
+    parameters.emplace_back(ToLower(sides.first), Unescaped(sides.second));
+  }
+  return parameters;
 }
 
 std::string Unescaped(std::string_view text) {

@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "http/response.h"
 #include "http/stream.h"
@@ -18,6 +20,8 @@ struct Request : net::HttpHead {
 
   // What follows the question mark.
   std::string_view Query() const;
+  // The query's names, in lower case, and their unescaped values.
+  std::vector<std::pair<std::string, std::string>> Parameters() const;
   // Upstash's format makes no difference between the two.
   bool IsPostOrPut() const { return method == "POST" || method == "PUT"; }
 };

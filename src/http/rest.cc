@@ -2,7 +2,6 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_join.h>
-#include <absl/strings/str_split.h>
 #include <poll.h>
 
 #include <algorithm>
@@ -118,12 +117,7 @@ Result<ChangesWish> WishIn(const Request& request) {
   ChangesWish wish;
   wish.prefix = request.path.substr(kChangesPath.size());
   wish.base64 = request.Header("Upstash-Encoding") == "base64";
-  for (const auto parameter :
-       absl::StrSplit(std::string(request.Query()), '&', absl::SkipEmpty())) {
-    const std::pair<std::string, std::string> sides =
-        absl::StrSplit(parameter, absl::MaxSplits('=', 1));
-    RETURN_IF_ERROR(wish.Take(absl::AsciiStrToLower(sides.first), Unescaped(sides.second)));
-  }
+  for (const auto& [name, value] : request.Parameters()) RETURN_IF_ERROR(wish.Take(name, value));
   // A reader that comes back asks for the same address.
   const std::string last(request.Header("Last-Event-ID"));
   if (!last.empty()) RETURN_IF_ERROR(wish.Take("after", last));

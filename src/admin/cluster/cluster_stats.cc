@@ -9,6 +9,7 @@
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "backup/backups.h"
+#include "cluster/meta/view.h"
 #include "cluster/repair/repairer.h"
 #include "cluster/topology.h"
 #include "engine/version.h"
@@ -19,7 +20,7 @@ namespace {
 constexpr std::string_view kStatsWord = "stats";
 
 std::string StatName(raft::NodeId node, std::string_view field) {
-  return fmt::format("{:016x} {}", node, field);
+  return fmt::format("{} {}", cluster::FormatId(node), field);
 }
 
 void WriteNodeStats(const cluster::ToldNode& node, const cluster::ClusterSubscribers& all,
@@ -30,7 +31,7 @@ void WriteNodeStats(const cluster::ToldNode& node, const cluster::ClusterSubscri
       begin, all.end(), [&prefix](const auto& one) { return !one.first.starts_with(prefix); });
   reply.Map(1 + static_cast<size_t>(std::distance(begin, end)));
   reply.Bulk("id");
-  reply.Bulk(fmt::format("{:016x}", node.id));
+  reply.Bulk(cluster::FormatId(node.id));
   for (auto it = begin; it != end; ++it) {
     const std::string_view field = std::string_view(it->first).substr(prefix.size());
     const size_t text = field.find('=');
