@@ -13,7 +13,7 @@ from encrypted import certificates, flags
 from harness import Server, equal, long, main, ports, refused_start, temp_dir, test, wait_for
 from meetings import address, are_equal, attend, kill, meet, recover_in_place, start_all
 from nodes import cluster, lead_all, members, node, raft
-from placed import move, placed, places, rests, stay
+from placed import copies, move, placed, places, rests, stay
 from shapes import ready, settled, shape
 from slots import key_of
 from small_disk import SHIM
@@ -201,7 +201,11 @@ def lost_nodes_may_have_voted_in_no_group_of_the_survivors():
     *voters, lost = nodes
     wait_for("the last one has no vote in meta", lambda: raft(lost, "meta")["learners"] == "1")
     move(nodes, 0, voters[:1])
+    # A node leaves the group first, and deletes its copy later.
+    deleted = "partition 1: lives on other nodes now"
+    before = {each: each.log_text().count(deleted) for each in voters if 1 in copies(each)}
     move(nodes, 1, [lost])
+    wait_for("no survivor has a copy", lambda: all(each.log_text().count(deleted) > count for each, count in before.items()))
     kill(nodes)
     assert "partition 1: all keys" in recover_in_place(voters, "--missing-from", "empty")
 
