@@ -87,6 +87,7 @@ class Services final : public engine::EngineHost {
   redis::SnapshotFile* snapshot_file = nullptr;
   backup::Backups* backups = nullptr;
   backup::LogArchive* log_archive = nullptr;
+  std::atomic<bool> has_socket_file{false};  // unixsocket is set, and could be made
   SaveState save;
   FunctionChanges function_changes;
   LoadHistory load_history;  // filled by admin/history.h

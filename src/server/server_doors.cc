@@ -89,6 +89,7 @@ Status Server::OpenSocketFile(const engine::Config& config) {
     LogWarning("{}. Clients can connect by TCP only", why);
     return Status::Ok();
   }
+  services_.has_socket_file = true;
   OnEveryCore([&](engine::Core& core, CoreSide&) {
     if (core.number() == 0) OpenDoor(0, {config.unixsocket}, std::move(socket).value());
   });

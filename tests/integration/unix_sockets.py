@@ -54,12 +54,14 @@ def a_socket_that_cant_be_made_is_a_warning_beside_a_port():
     file.write_text("stays")
     for path, cause in ((temp_dir() / "no/socket", "No such file"), (file, "is taken"), (owner.path, "is taken"), (temp_dir() / ("x" * 120), "too long")):
         server = Server(unixsocket=path)
+        assert b"name=unix" not in server.client()("INFO", "server")
         equal(server.terminate(), 0)
         assert cause in server.log_text() and "by TCP only" in server.log_text(), server.log_text()
         equal(run("--check-config", "--unixsocket", path)[0], 0)
         code, said = run("--port", 0, "--unixsocket", path, "--dir", temp_dir())
         assert code == 1 and cause in said, said
     equal((file.read_text(), owner.client()("PING")), ("stays", "PONG"))
+    assert f"name=unix,bind={owner.path}".encode() in owner.client()("INFO", "server")
     assert "octal" in run("--unixsocketperm", 778)[1]
 
 
@@ -73,6 +75,8 @@ def tools_use_sockets():
     subprocess.run(copy, input=b"\n", cwd=server.path.parent, env=clean_environment(), check=True, capture_output=True, timeout=120)
     equal((server.client(db=2)("KEYS", "*"), server.client()("DBSIZE")), ([b"copied"], 0))
     equal(run("--check-source", path)[0], 0)
+    said = run("--check-source", server.path)[1]
+    assert "it is a Holdfast" in said and "Redis Cluster" not in said, said
     equal(run("--import", redis.snapshot(), "--to", server.path, "--replace")[0], 0)
     equal(run("--ping", "--ready", "--pid", server.pid), (0, "ready\n"))
     assert "2 keys" in run("--backup", server.path, temp_dir() / "backup")[1]

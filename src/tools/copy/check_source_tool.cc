@@ -86,7 +86,11 @@ void CheckReplication(const Info& info, const Reply& commands, Findings* finding
   } else {
     findings->Fine("it takes replicas (PSYNC)");
   }
-  if (At(info, "cluster_enabled") == "1") {
+  if (info.contains("holdfast_version")) {
+    findings->Note(
+        "it is a Holdfast, whose followers get only what a Redis can store. A backup (holdfast "
+        "--backup) has everything, locks and sequences too");
+  } else if (At(info, "cluster_enabled") == "1") {
     findings->Stops(
         "it is a part of a Redis Cluster, and only the keys of its own slots would come. Copy the "
         "keys instead, by holdfast --copy for each primary");
