@@ -15,6 +15,7 @@
 #include "types/options.h"
 #include "types/random_picks.h"
 #include "types/rows.h"
+#include "types/subtrahends.h"
 #include "types/whole_collection.h"
 
 namespace holdfast::commands {
@@ -114,14 +115,10 @@ FoundMembers Unite(ExecContext& ctx, const std::vector<const SetObject*>& named,
 void VisitRest(ExecContext& ctx, const std::vector<const SetObject*>& sets,
                absl::FunctionRef<bool(std::string_view member)> visit) {
   if (sets[0] == nullptr) return;
+  const Subtrahends others(ctx, {sets.begin() + 1, sets.end()}, sets[0]->size());
   bool more = true;
   sets[0]->ForEach([&](std::string_view member, std::string_view) {
-    if (!more) return;
-    for (size_t i = 1; i < sets.size(); ++i) {
-      ctx.GiveWay();
-      if (sets[i] != nullptr && sets[i]->Contains(member)) return;
-    }
-    more = visit(member);
+    if (more && !others.Contain(member)) more = visit(member);
   });
 }
 

@@ -118,15 +118,16 @@ def others_run_while_many_names_are_looked_up():
     with server.client() as c:
         fill(c)
         some = [f"m{i}" for i in range(100)]
-        c("SADD", "set", *some)
+        small = [f"set:{i}" for i in range(1000)]
+        c.pipeline([("SADD", name, *[f"o{i}" for i in range(100)]) for name in small])
         c("HSET", "hash", *[part for member in some for part in (member, "v")])
         c("ZADD", "sorted", *[part for member in some for part in (1, member)])
         c("PFADD", "h", *range(10_000))
         hll = c("GET", "h")
         c("MSET", *[part for i in range(1000) for part in (f"h:{i}", hll)])
-    others_run_during(server, "ZINTERCARD", times, *["sorted"] * times)
-    others_run_during(server, "ZDIFF", times, "sorted", *["none"] * (times - 1))
-    others_run_during(server, "SDIFF", "a", *["set"] * (times // 20))
+    others_run_during(server, "ZINTERCARD", scaled(times), *["sorted"] * scaled(times))
+    others_run_during(server, "ZDIFF", 1001, "sorted", *small)
+    others_run_during(server, "SDIFF", "a", *small)
     others_run_during(server, "PFCOUNT", *[f"h:{i}" for i in range(1000)])
     others_run_during(server, "PFMERGE", "h", *[f"h:{i}" for i in range(1000)])
     others_run_during(server, "HMGET", "hash", *["m99"] * times * 5)

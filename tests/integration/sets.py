@@ -57,4 +57,28 @@ def replies_of_both_protocols():
         equal(list(three("SPOP", "s", "2")), [b"1"])
 
 
+@test
+def a_difference_with_many_small_sets_costs_about_as_much_as_their_union():
+    server = Server(partitions=1)
+    sets = {"all": range(10_000), "large": range(9000, 12_000)} | {f"s{i}": range(i * 25, i * 25 + 20) for i in range(300)}
+    members = {name: {b"m%d" % i if i // 25 % 2 else b"%d" % i for i in numbers} for name, numbers in sets.items()}
+    names = [*sets, "missing", "s1"]
+    rest = members["all"].difference(*list(members.values())[1:])
+    with server.client() as c:
+        c.pipeline([("SADD", name, *some) for name, some in members.items()])
+        c("ZADD", "sorted", 5, 8000)
+        equal(set(c("SDIFF", *names)), rest)
+        equal(c("ZDIFF", len(names) + 1, *names, "sorted"), sorted(rest - {b"8000"}))
+        equal((c("SDIFFCARD", len(names), *names, "LIMIT", 7), c("SDIFF", *names, "all")), (7, []))
+
+        def cost(command: str) -> float:
+            began = server.cpu_seconds()
+            c.pipeline([(command, len(names), *names)] * 10)
+            return server.cpu_seconds() - began
+
+        costs = {command: cost(command) for command in ("SUNIONCARD", "SDIFFCARD", "ZDIFF")}
+        assert max(costs.values()) < 8 * costs["SUNIONCARD"] + 0.2, costs
+        equal((c("SDIFFSTORE", "s1", *names), set(c("SMEMBERS", "s1"))), (len(rest), rest))
+
+
 main()

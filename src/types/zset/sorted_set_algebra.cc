@@ -9,6 +9,7 @@
 #include "base/text_arena.h"
 #include "data/objects/set_object.h"
 #include "types/rows.h"
+#include "types/subtrahends.h"
 #include "types/zset/sorted_sets.h"
 
 namespace holdfast::commands {
@@ -236,13 +237,12 @@ void VisitCommon(ExecContext& ctx, const std::vector<Source>& sources, Aggregate
 }
 
 Found SubtractSorted(ExecContext& ctx, const std::vector<Source>& sources) {
+  std::vector<const data::Collection*> rest;
+  for (size_t i = 1; i < sources.size(); ++i) rest.push_back(sources[i].collection());
+  const Subtrahends others(ctx, rest, sources[0].size());
   Found found;
   sources[0].ForEach([&](std::string_view member, double score) {
-    for (size_t i = 1; i < sources.size(); ++i) {
-      ctx.GiveWay();
-      if (sources[i].Score(member).has_value()) return true;
-    }
-    found.Add(sources[0], member, score);
+    if (!others.Contain(member)) found.Add(sources[0], member, score);
     return true;
   });
   return found;
