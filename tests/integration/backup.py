@@ -230,7 +230,7 @@ def snapshot_files_are_of_one_moment():
 
 
 @long
-@test(400)
+@test
 def a_backup_has_all_of_a_script_or_nothing():
     """Also of one that comes to a key of another partition which it hasn't declared. Busy cores tell their positions at
     different times."""
@@ -263,9 +263,7 @@ def a_backup_has_all_of_a_script_or_nothing():
         with server.client() as c:
             made = []
             while len(made) < 6 and sum(made) < scaled(6):
-                c.send("BACKUP", "TO", f"b{len(made)}")
-                # A cut is tried 20 times, and each try waits for several turns of the busy core.
-                made.append(c.read(120) == "OK")
+                made.append(c.ask("BACKUP", "TO", f"b{len(made)}") == "OK")
     finally:
         stop.set()
         for thread in threads:

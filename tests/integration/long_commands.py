@@ -125,7 +125,7 @@ def others_run_while_many_names_are_looked_up():
         c("PFADD", "h", *range(10_000))
         hll = c("GET", "h")
         c("MSET", *[part for i in range(1000) for part in (f"h:{i}", hll)])
-    others_run_during(server, "ZINTERCARD", scaled(times), *["sorted"] * scaled(times))
+    others_run_during(server, "ZINTERCARD", times, *["sorted"] * times)
     others_run_during(server, "ZDIFF", 1001, "sorted", *small)
     others_run_during(server, "SDIFF", "a", *small)
     others_run_during(server, "PFCOUNT", *[f"h:{i}" for i in range(1000)])
