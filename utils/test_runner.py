@@ -42,8 +42,9 @@ COUNTS = [
 FAILURE = re.compile(r"ERROR: |FAILED|^Traceback|^\w*Error: |^    - |WARNING: ThreadSanitizer|runtime error:")
 
 SANITIZER_OPTIONS = {
-    "ASAN_OPTIONS": "detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1",
-    "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1",
+    # Not the default exit code, 1, which tests expect of a program that refuses something.
+    "ASAN_OPTIONS": "exitcode=66:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1",
+    "UBSAN_OPTIONS": "exitcode=66:print_stacktrace=1:halt_on_error=1",
     "TSAN_OPTIONS": "halt_on_error=0:exitcode=66:second_deadlock_stack=1",
 }
 

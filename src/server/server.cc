@@ -81,20 +81,9 @@ Server::Server(LoadedConfig loaded, std::vector<std::string> arguments)
 
 Server::~Server() {
   BeforeFatalExit(nullptr);
-  // Only after a start that failed late: Run leaves nothing to stop.
-  site_.reset();
-  if (engine_ != nullptr && !sides_.empty()) engine_->Shutdown(0);
-  sides_.clear();
-  history_readers_.clear();
-  log_archive_.reset();
-  backups_.reset();
-  snapshot_file_.reset();
-  replica_feeds_.reset();
-  follower_.reset();
-  reshaper_.reset();
-  repairer_.reset();
-  users_.reset();
-  cluster_.reset();
+  // Only after a start that failed: Run leaves nothing to stop.
+  if (!sides_.empty()) StopEngine();
+  DestroyEngine();
 }
 
 Status Server::Start() {
@@ -517,19 +506,7 @@ void Server::LetGo() {
   loop_.Run();
 }
 
-int Server::Run() {
-  net::Timer log_timer(&loop_);
-  log_timer.Start(kLogTickMs, kLogTickMs, [] { TickLog(); });
-  loop_.Run();
-  // The next signal ends the process at once, but for SIGHUP, which is the first in the list:
-  // whoever moves logs away doesn't mean to end anything.
-  while (signals_.size() > 1) signals_.pop_back();
-  const bool repairs = goal_ == Goal::kRestart || repairer_->AwaitsRestart();
-  LogNotice("shutting down");
-  TellServiceManager(goal_ == Goal::kRestart ? "STATUS=Restarts for a repair" : "STOPPING=1");
-  if (site_ != nullptr) site_->Leave();
-  HandOver();
-  LetGo();
+bool Server::StopEngine() {
   int64_t timeout_s = 0;
   OnEveryCore([this, &timeout_s](engine::Core& core, CoreSide& side) {
     side.listeners.clear();
@@ -555,8 +532,10 @@ int Server::Run() {
   } else if (!ended.flushed) {
     LogNotice("shutdown timeout: everything is in the log, but not yet in the stores");
   }
-  BeforeFatalExit(nullptr);
-  const bool restarts = repairs && PrepareRestart();
+  return ended.unanswered == 0;
+}
+
+void Server::DestroyEngine() {
   // The loops have ended: what lives on them goes before they do.
   sides_.clear();
   history_readers_.clear();
@@ -571,12 +550,31 @@ int Server::Run() {
   cluster_.reset();
   scripting_.reset();
   engine_.reset();
+}
+
+int Server::Run() {
+  net::Timer log_timer(&loop_);
+  log_timer.Start(kLogTickMs, kLogTickMs, [] { TickLog(); });
+  loop_.Run();
+  // The next signal ends the process at once, but for SIGHUP, which is the first in the list:
+  // whoever moves logs away doesn't mean to end anything.
+  while (signals_.size() > 1) signals_.pop_back();
+  const bool repairs = goal_ == Goal::kRestart || repairer_->AwaitsRestart();
+  LogNotice("shutting down");
+  TellServiceManager(goal_ == Goal::kRestart ? "STATUS=Restarts for a repair" : "STOPPING=1");
+  if (site_ != nullptr) site_->Leave();
+  HandOver();
+  LetGo();
+  const bool answered_all = StopEngine();
+  BeforeFatalExit(nullptr);
+  const bool restarts = repairs && PrepareRestart();
+  DestroyEngine();
   net::RemoveUnusedSocket(loaded_.config.unixsocket);
   if (restarts) LogWarning("{}", Restart(arguments_).message());
   if (!loaded_.config.pidfile.empty()) ::unlink(loaded_.config.pidfile.c_str());
   LogNotice("bye");
   FlushLog();
-  return ended.unanswered == 0 && goal_ == Goal::kStop ? 0 : 1;
+  return answered_all && goal_ == Goal::kStop ? 0 : 1;
 }
 
 }  // namespace holdfast::server

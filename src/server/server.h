@@ -93,6 +93,10 @@ class Server final : private commands::Process {
   void HandOver();
   // Closes connections at moments when clients wait for nothing.
   void LetGo();
+  // Stops the services, and then the cores. False when a client was left without an answer.
+  bool StopEngine();
+  // Destroys the services and the engine, as far as they were made. The cores must not run.
+  void DestroyEngine();
   // Waits until the users of the cluster are known here; except on a new node, only for a while.
   void LearnUsers();
   // ---- commands::Process
@@ -141,9 +145,8 @@ class Server final : private commands::Process {
   commands::Services services_{this};
   enum class Goal : uint8_t { kServe, kRestart, kStop };
   std::atomic<Goal> goal_{Goal::kServe};
-  // Outlives the engine, whose cores use it.
-  std::unique_ptr<script::Scripting> scripting_;
   std::unique_ptr<engine::Engine> engine_;
+  std::unique_ptr<script::Scripting> scripting_;
   std::unique_ptr<cluster::Users> users_;
   std::unique_ptr<cluster::Reshaper> reshaper_;
   std::unique_ptr<cluster::Repairer> repairer_;

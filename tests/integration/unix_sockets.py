@@ -90,5 +90,19 @@ def a_node_of_a_cluster_needs_no_port():
     equal((second.client()("INCR", "n"), first.client()("INCR", "n")), (1, 2))
 
 
+@test
+def a_start_that_fails_after_loading_ends_cleanly():
+    server = node(cores=2, partitions=4)
+    server.client()("SET", "key", "stays")
+    equal(server.terminate(), 0)
+    words = ("--port", 0, "--unixsocket", temp_dir() / "no/socket", "--dir", server.directory, "--cores", 2, "--http-port", ports.take())
+    member = ("--cluster-port", server.options["cluster_port"], "--cluster-secret", "secret")
+    # Before the cores have started, and after.
+    for more, cause in (((), "cluster-port is needed"), (member, "No such file")):
+        code, said = run(*words, *more)
+        assert code == 1 and cause in said and "Sanitizer" not in said, said
+    equal(server.start().client()("GET", "key"), b"stays")
+
+
 if __name__ == "__main__":
     main()
