@@ -3,6 +3,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -24,17 +25,22 @@ class Subtrahends {
     absl::flat_hash_set<const data::Collection*> seen;
     std::vector<const data::Collection*> small;
     uint64_t members = 0;
+    uint64_t all_copies = 0;
     for (const data::Collection* one : all) {
       if (one == nullptr || !seen.insert(one).second) continue;
-      const bool merges =
-          one->size() * kLookupsPerCopy <= lookups && members + one->size() <= kMostMerged;
-      (merges ? small : unmerged_).push_back(one);
-      if (merges) members += one->size();
+      const uint64_t copies = std::max<uint64_t>(one->size(), one->MemoryBytes() / kBytesPerCopy);
+      if (copies * kLookupsPerCopy > lookups || all_copies + copies > kMostCopies) {
+        unmerged_.push_back(one);
+        continue;
+      }
+      small.push_back(one);
+      members += one->size();
+      all_copies += copies;
     }
     merged_.reserve(members);  // growing would take long at once
     for (const data::Collection* one : small) {
       one->ForEach([this](std::string_view member, std::string_view) {
-        ctx_.GiveWay();
+        ctx_.GiveWay(1 + member.size() / kBytesPerCopy);
         if (!merged_.contains(member)) merged_.insert(texts_.Add(member));
       });
     }
@@ -54,7 +60,9 @@ class Subtrahends {
  private:
   // Copying a member has to save at least so many lookups.
   static constexpr uint64_t kLookupsPerCopy = 16;
-  static constexpr uint64_t kMostMerged = 1'000'000;
+  // A longer member counts as several copies, which bounds the table's memory.
+  static constexpr uint64_t kBytesPerCopy = 64;
+  static constexpr uint64_t kMostCopies = 1'000'000;
 
   engine::ExecContext& ctx_;
   TextArena texts_;

@@ -81,4 +81,22 @@ def a_difference_with_many_small_sets_costs_about_as_much_as_their_union():
         equal((c("SDIFFSTORE", "s1", *names), set(c("SMEMBERS", "s1"))), (len(rest), rest))
 
 
+@test
+def a_difference_does_not_copy_long_members():
+    server = Server(partitions=1)
+    with server.client() as c:
+        c("SADD", "all", *range(1000))
+        c("SADD", "short", *[b"%dx" % i for i in range(20)])
+        c("SADD", "long", *[b"%d" % i + b"x" * 500_000 for i in range(20)])
+    with server.restart().client() as c:
+
+        def cost(name: str) -> float:
+            began = server.cpu_seconds()
+            equal(c.pipeline([("SDIFFCARD", 2, "all", name)] * 300), [1000] * 300)
+            return server.cpu_seconds() - began
+
+        costs = {name: cost(name) for name in ("short", "long")}
+        assert costs["long"] < 4 * costs["short"] + 0.2, costs
+
+
 main()
