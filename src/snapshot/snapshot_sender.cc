@@ -79,7 +79,7 @@ void SnapshotSender::Read(Transfer* transfer) {
   item.sequence = transfer->first + transfer->window.size();
   std::shared_ptr<storage::Store> store;
   if (transfer->begin.empty()) store = host_->StoreOf(transfer->partition);
-  auto work = [reader = transfer->reader, piece, item, store,
+  auto work = [reader = transfer->reader, piece, item, store, peer = transfer->peer,
                piece_bytes = host_->PieceBytes()]() mutable {
     if (*reader == nullptr) {
       Result<std::unique_ptr<data::SnapshotReader>> opened =
@@ -90,6 +90,12 @@ void SnapshotSender::Read(Transfer* transfer) {
       Result<raft::Membership> members = raft::DecodeMembership((*reader)->membership());
       piece->status = members.status();
       if (!members.ok()) return;
+      // Until a store has the first change of members, it names the node through which its own
+      // node joined as the only one. That node would elect itself (docs/pitfalls.md P15).
+      if (members.value() == raft::Membership{{peer}, {}, {}}) {
+        piece->status = Status::IoError("the store lacks the group's members until its next flush");
+        return;
+      }
       SnapshotItem begin = item;
       begin.sequence = 0;
       begin.position = piece->position = {(*reader)->applied().index, (*reader)->applied().term};

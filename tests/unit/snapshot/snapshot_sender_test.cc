@@ -53,9 +53,10 @@ class FakeHost final : public SnapshotSender::Host {
   const std::shared_ptr<storage::Store> store_;
 };
 
-void Write(storage::Store* store, const data::AppliedState& applied) {
+void Write(storage::Store* store, const data::AppliedState& applied,
+           const raft::Membership& members = {{1, 2}, {}, {}}) {
   storage::StoreBatch batch;
-  batch.Put(data::kMembershipRecord, raft::EncodeMembership({{1, 2}, {}, {}}));
+  batch.Put(data::kMembershipRecord, raft::EncodeMembership(members));
   batch.Put(data::kAppliedRecord, data::EncodeApplied(applied));
   REQUIRE(store->Write(batch, true).ok());
 }
@@ -101,6 +102,26 @@ TEST_CASE("P15 a snapshot is announced in the term in which it is sent, or not a
   CHECK(host.sent.size() == 1);
   CHECK(host.ended.empty());
   CHECK(sender.idle());
+}
+
+TEST_CASE("P15 no snapshot makes its receiver the only member") {
+  storage::MemStoreDisk disk;
+  const std::shared_ptr<storage::Store> store = disk.Open("0").value();
+  Write(store.get(), {5, 1}, {{2}, {}, {}});
+  FakeHost host(store);
+  SnapshotSender sender(&host, 1);
+  sender.Start(0, 2, 1);
+  sender.Tick();
+  host.DoIo();
+  CHECK(host.sent.empty());
+  CHECK(host.ended.size() == 1);
+
+  Write(store.get(), {10, 1});
+  host.now_ms += 60'000;
+  sender.Start(0, 2, 1);
+  sender.Tick();
+  host.DoIo();
+  CHECK(host.sent.size() == 1);
 }
 
 }  // namespace
