@@ -101,8 +101,9 @@ void Backups::Begin(std::optional<int64_t> since_ms,
       return view.status();
     };
     viewer.elsewhere = [this, views, map](size_t position, raft::NodeId node, uint64_t holder,
-                                          uint64_t index) {
-      (*views)[position] = remote_views_.Open(node, holder, map->groups()[position].id, index);
+                                          uint64_t index, std::function<void(bool)> opened) {
+      (*views)[position] =
+          remote_views_.Open(node, holder, map->groups()[position].id, index, std::move(opened));
     };
     // Only this node's own logs could be given out.
     if (since_ms.has_value()) viewer.elsewhere = nullptr;

@@ -2,12 +2,14 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <mutex>
 #include <optional>
 
 #include "base/fields.h"
+#include "base/protocol.h"
 #include "data/store/value_pieces.h"
 
 namespace holdfast::backup {
@@ -88,7 +90,10 @@ bool RemoteViews::Keep(engine::Partition* partition, uint64_t holder,
           if (opened.ok()) reader = std::move(opened).value();
         }
         core_->PostFromAnyThread([this, name, reader = std::move(reader)] {
-          kept_[name] = {reader, core_->clock().MonotonicMs()};
+          const auto kind = reader != nullptr ? Message::Kind::kBlock : Message::Kind::kFailed;
+          kept_[name] = {.reader = reader,
+                         .heard_ms = core_->clock().MonotonicMs(),
+                         .last = {kind, name.first, name.second}};
           Watch();
         });
       });
@@ -106,12 +111,34 @@ void RemoteViews::DropViewsOf(uint32_t partition) {
 }
 
 std::unique_ptr<GroupRecords> RemoteViews::Open(raft::NodeId node, uint64_t holder,
-                                                uint32_t partition, uint64_t index) {
+                                                uint32_t partition, uint64_t index,
+                                                std::function<void(bool)> opened) {
   const auto asked = asked_[{holder, partition}] = std::make_shared<Asked>();
   asked->node = node;
   asked->index = index;
   Watch();
+  if (core_->AllRead(kProtocolWithConfirmedViews)) {
+    AwaitView({holder, partition}, asked, 0, std::move(opened));
+  } else {
+    core_->PostFromAnyThread([opened = std::move(opened)] { opened(true); });
+  }
   return std::make_unique<Records>(this, Name(holder, partition), asked);
+}
+
+// Asks for block 0, with growing pauses. No other thread reads the view yet.
+void RemoteViews::AwaitView(Name name, std::shared_ptr<Asked> asked, uint64_t waited_ms,
+                            std::function<void(bool)> opened) {
+  Send(asked->node, {Message::Kind::kAsk, name.first, name.second});
+  const auto pause_ms = std::clamp<uint64_t>(waited_ms, 2, kAskAgain.count());
+  waited_ms += pause_ms;
+  core_->RunAfter(pause_ms,
+                  [this, name, waited_ms, asked = std::move(asked), opened = std::move(opened)] {
+                    if (*stopped_ || asked->is_over || waited_ms > kSilentViewMs)
+                      return opened(true);
+                    if (asked->answer.has_value())
+                      return opened(asked->answer->kind != Message::Kind::kFailed);
+                    AwaitView(name, asked, waited_ms, opened);
+                  });
 }
 
 void RemoteViews::Abort() {

@@ -15,6 +15,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -41,9 +42,10 @@ class RemoteViews {
 
   // ---- At the backup's node.
   // The records of the view that `node` keeps as of entry `index`. Reading them blocks, so no
-  // core's thread may do it.
+  // core's thread may do it. `opened` is called later, with false if the node says that it has lost
+  // the view; other failures are left to the reader.
   std::unique_ptr<GroupRecords> Open(raft::NodeId node, uint64_t holder, uint32_t partition,
-                                     uint64_t index);
+                                     uint64_t index, std::function<void(bool)> opened);
 
   void OnItem(raft::NodeId from, std::string_view bytes);
   // Makes all reads of remote views fail.
@@ -57,7 +59,7 @@ class RemoteViews {
     Kind kind = Kind::kAsk;
     uint64_t holder = 0;
     uint32_t partition = 0;
-    uint64_t block = 0;      // counts from 1
+    uint64_t block = 0;      // counts from 1; 0 has no records, and tells whether there is a view
     std::string bytes = {};  // kBlock: records. kEnd: the membership. kFailed: the reason
     // Only for kEnd; see GroupRecords::About.
     uint64_t index = 0;
@@ -79,6 +81,8 @@ class RemoteViews {
   struct Asked;
   class Records;
 
+  void AwaitView(Name name, std::shared_ptr<Asked> asked, uint64_t waited_ms,
+                 std::function<void(bool)> opened);
   void Send(raft::NodeId to, const Message& message);
   void Answer(raft::NodeId to, const Message& question);
   void Watch();

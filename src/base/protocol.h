@@ -89,5 +89,7 @@ inline constexpr uint16_t kProtocolWithChecks = 6;
 inline constexpr uint16_t kProtocolWithStandbys = 6;
 // There may be more than 16 databases, and users may be limited to some.
 inline constexpr uint16_t kProtocolWithMoreDatabases = 6;
+// A node tells whether it has the view that a backup asked for (backup/remote_views.h).
+inline constexpr uint16_t kProtocolWithConfirmedViews = 6;
 
 }  // namespace holdfast

@@ -136,8 +136,9 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     for (size_t i = 0; i < positions_.size(); ++i) {
       const uint32_t id = map_->groups()[i].id;
       if (keepers_[i] != raft::kNoNode) {
-        viewer_.elsewhere(i, keepers_[i], holder_, positions_[i].index);
-        ++seen_;  // never the last one: this node has the meta group
+        viewer_.elsewhere(
+            i, keepers_[i], holder_, positions_[i].index,
+            [self = shared_from_this()](bool is_there) { self->Seen(is_there, Status::Ok()); });
         continue;
       }
       core_->AtPartition(
@@ -155,7 +156,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     }
   }
 
-  // `is_there`: else the leader has changed, and with it what is in the log.
+  // `is_there`: else the leader has changed, and with it the log, or a request was undone.
   void Seen(bool is_there, const Status& status) {
     if (over_) return;
     if (!status.ok()) return Fail(status);

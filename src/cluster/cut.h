@@ -30,8 +30,10 @@ struct Viewer {
   std::function<Status(size_t position, std::shared_ptr<storage::Store> store)> see;
   // Called instead of `see`, on core 0, for a partition of which this node has no copy: `node`
   // keeps a view of its store as of entry `index`, under the name `holder` (backup/remote_views.h).
+  // It calls `then` when that node has the view, or with false when it has lost it.
   // Null: this node needs copies of all partitions; see BorrowAll.
-  std::function<void(size_t position, raft::NodeId node, uint64_t holder, uint64_t index)>
+  std::function<void(size_t position, raft::NodeId node, uint64_t holder, uint64_t index,
+                     std::function<void(bool is_there)> then)>
       elsewhere;
   // Called when all stores were seen, or with the error. Only the last attempt's `done` is called.
   std::function<void(const Status&)> done;

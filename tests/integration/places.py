@@ -448,6 +448,23 @@ def a_backup_holds_up_no_script_that_is_undone():
                 c("BACKUP", "CLOSE", c("BACKUP", "OPEN")[0])
 
 
+@test
+def a_backup_succeeds_while_another_node_undoes_scripts():
+    nodes = placed(size=2, factor=1, partitions=2)
+    other, own = sorted(nodes, key=lambda each: 0 in copies(each))
+    with other.client() as c, own.client() as writer, own.client() as scripter:
+
+        def script():
+            answer(scripter, "EVAL", f"redis.call('incr', KEYS[1]) return redis.call('incr', '{D}') -- {random.random()}", 1, A)
+
+        with working(script, lambda: writer("SET", f"{{{A}}}large", random.randbytes(200_000))):
+            for _ in range(20):
+                number = c("BACKUP", "OPEN")[0]
+                while c("BACKUP", "READ", number):
+                    pass
+                c.ask("BACKUP", "CLOSE", number)
+
+
 @long
 @test
 def a_backup_fails_when_a_node_with_one_of_its_partitions_dies():
