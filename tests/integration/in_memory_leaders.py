@@ -24,7 +24,8 @@ def commands_over_several_leaders_move_none_and_transfers_lose_no_key():
     nodes, alone = apart(**PATIENT), in_memory(Server(partitions=1))
     c = in_memory(nodes[0])
     for _ in range(scaled(100)):
-        requests = [random_command(), *multi(*(random_command() for _ in range(3))), random_command()]
+        # With undeclared keys, a transaction that has changed keys in memory may fail: docs/guarantees.md.
+        requests = [random_command(), *multi(*(random_command(declares_keys=True) for _ in range(3))), random_command()]
         equal(repr(c.pipeline(requests)), repr(alone.pipeline(requests)), str(requests))
     assert are_apart(nodes)
     for _ in range(3):

@@ -105,7 +105,7 @@ def what_a_redis_conf_has_renamed_stays_out_of_reach():
 @test
 def an_address_that_the_machine_lacks():
     server = Server(bind="127.0.0.1 -192.0.2.1")
-    equal(len(lines_with(server, "192.0.2.1 of bind is left out")), 1)
+    equal(len(wait_for("it says so", lambda: lines_with(server, "192.0.2.1 of bind is left out"))), 1)
     with server.client() as c:
         equal(c.config("bind"), "127.0.0.1 -192.0.2.1")
         equal(c("CONFIG", "SET", "bind", "127.0.0.1 -192.0.2.2"), "OK")
