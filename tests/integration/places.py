@@ -462,7 +462,7 @@ def a_backup_succeeds_while_another_node_undoes_scripts():
                 number = c("BACKUP", "OPEN")[0]
                 while c("BACKUP", "READ", number):
                     pass
-                c.ask("BACKUP", "CLOSE", number)
+                equal(c("BACKUP", "CLOSE", number), 1)
 
 
 @long
