@@ -18,6 +18,9 @@ namespace {
 constexpr uint64_t kWatchMs = 1000;
 // A view goes, and a backup fails, when the other node has been silent for so long.
 constexpr int64_t kSilentViewMs = 15'000;
+// How long a cut waits to hear of a view. Less than the cut's own deadline, so that a silent node
+// is reported by the reader, which names it.
+constexpr uint64_t kConfirmationMs = 5000;
 // Between two repetitions of a question.
 constexpr std::chrono::milliseconds kAskAgain(100);
 
@@ -90,10 +93,7 @@ bool RemoteViews::Keep(engine::Partition* partition, uint64_t holder,
           if (opened.ok()) reader = std::move(opened).value();
         }
         core_->PostFromAnyThread([this, name, reader = std::move(reader)] {
-          const auto kind = reader != nullptr ? Message::Kind::kBlock : Message::Kind::kFailed;
-          kept_[name] = {.reader = reader,
-                         .heard_ms = core_->clock().MonotonicMs(),
-                         .last = {kind, name.first, name.second}};
+          kept_[name] = {reader, core_->clock().MonotonicMs()};
           Watch();
         });
       });
@@ -133,7 +133,7 @@ void RemoteViews::AwaitView(Name name, std::shared_ptr<Asked> asked, uint64_t wa
   waited_ms += pause_ms;
   core_->RunAfter(pause_ms,
                   [this, name, waited_ms, asked = std::move(asked), opened = std::move(opened)] {
-                    if (*stopped_ || asked->is_over || waited_ms > kSilentViewMs)
+                    if (*stopped_ || asked->is_over || waited_ms > kConfirmationMs)
                       return opened(true);
                     if (asked->answer.has_value())
                       return opened(asked->answer->kind != Message::Kind::kFailed);
@@ -172,6 +172,10 @@ void RemoteViews::OnItem(raft::NodeId from, std::string_view bytes) {
 void RemoteViews::Answer(raft::NodeId to, const Message& question) {
   Kept& kept = kept_.at({question.holder, question.partition});
   if (kept.is_reading || core_->transport()->StillSends(to, transport::ItemKind::kBackup)) return;
+  if (question.block == 0) {
+    const auto kind = kept.reader != nullptr ? Message::Kind::kBlock : Message::Kind::kFailed;
+    return Send(to, {kind, question.holder, question.partition});
+  }
   if (question.block == kept.last.block) return Send(to, kept.last);
   if (question.block != kept.last.block + 1) return;
   if (thread_ == nullptr) thread_ = std::make_unique<storage::IoThread>("hf-view");
