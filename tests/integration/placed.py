@@ -65,9 +65,9 @@ def varint(number: int) -> bytes:
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
-def plan_value(voters: list[str]) -> bytes:
-    """With any leader; see src/cluster/placement/plans.h."""
-    return b"\1" + varint(len(voters)) + b"".join(varint(int(each, 16)) for each in sorted(voters)) + varint(0)
+def plan_value(voters: list[str], leader="0") -> bytes:
+    """Leader 0 is any; see src/cluster/placement/plans.h."""
+    return b"\1" + varint(len(voters)) + b"".join(varint(int(each, 16)) for each in sorted(voters)) + varint(int(leader, 16))
 
 
 def plan(server: Server, partition: int, voters: list[str]):

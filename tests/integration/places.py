@@ -126,6 +126,18 @@ def a_node_that_ends_gets_no_leadership_back():
 
 
 @test
+def a_plan_from_before_rebalance_no_moves_no_leader():
+    nodes = stay(cluster(partitions=1))
+    lead_all(nodes[1], 1)
+    term, stale = raft(nodes[1])["term"], plan_value([], leader=node_id(nodes[2]))
+    with nodes[0].client() as c:
+        for _ in range(50):  # the planner withdraws it at each tick
+            equal(c("CLUSTER", "SETPLACE", 0, "place/plan/0", stale), "OK")
+            time.sleep(0.02)
+    equal(raft(nodes[1])["term"], term)
+
+
+@test
 def a_move_is_reported_while_clients_are_paused():
     nodes = stay(placed(size=3, partitions=1, even=False))
     free = without(nodes, 0)
