@@ -63,7 +63,8 @@ void LongRuns::Hold(std::string connection, HeldRequest request) {
   if (request.is_multi_partition) {
     // Its task only calls it, which is of use only if it can have the partition then.
     request.task = [this, connection, place = request.place, call = std::move(request.task),
-                    charge = std::move(request.charge)]() mutable {
+                    charge = std::move(request.charge),
+                    pin = turns_.PinCall(request.place)]() mutable {
       if (turns_.kept_until_ns() != 0 || (suspended() && !run_->busy)) {
         return Hold(std::move(connection), {place, std::move(call), std::move(charge), true});
       }

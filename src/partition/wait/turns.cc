@@ -23,6 +23,14 @@ void Turns::NoteCalled(const ReplyAddress& place, int64_t now_ns, bool is_free) 
   kept_until_ns_ = now_ns + call.kept_ns;
 }
 
+std::shared_ptr<char> Turns::PinCall(const ReplyAddress& place) {
+  const auto it = called_.find(ClientOf(place));
+  if (it == called_.end()) return nullptr;
+  auto pin = std::make_shared<char>();
+  it->second.pin = pin;
+  return pin;
+}
+
 void Turns::GiveWay(const Origin& origin) {
   if (IsKeptFor(origin)) EndTurn();
 }
@@ -34,7 +42,7 @@ void Turns::NoteCame(const Origin& origin) {
 
 void Turns::NoteFree(int64_t now_ns) {
   absl::erase_if(called_, [now_ns](const auto& one) {
-    return now_ns - one.second.at_ns > 2 * kLongestTurnNs;
+    return one.second.pin.expired() && now_ns - one.second.at_ns > 2 * kLongestTurnNs;
   });
   if (!std::exchange(script_wants_, false)) return;
   for_script_ns_ = NextTurnNs(for_script_ns_);

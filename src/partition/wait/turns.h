@@ -10,6 +10,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -30,6 +31,9 @@ class Turns {
 
   // Notes that a queued request has been called. `is_free`: nothing is suspended.
   void NoteCalled(const ReplyAddress& place, int64_t now_ns, bool is_free);
+  // The request is queued. Its last call isn't forgotten while the result lives, however long the
+  // runs in front of it take.
+  [[nodiscard]] std::shared_ptr<char> PinCall(const ReplyAddress& place);
   // The request waits for a partition that is kept for another one, which may want this one next.
   void GiveWay(const Origin& origin);
   // The request has got all its partitions: its client's next one has not come late yet.
@@ -51,6 +55,7 @@ class Turns {
   struct Call {
     int64_t at_ns = 0;
     int64_t kept_ns = 0;
+    std::weak_ptr<char> pin = {};
   };
   absl::flat_hash_map<ClientName, Call> called_;
   bool script_wants_ = false;

@@ -46,6 +46,19 @@ TEST_CASE("a request gives up its own turn only, and one that came leaves nothin
   CHECK(CallWide(&turns) == 0);
 }
 
+TEST_CASE("a late request is remembered while it is queued, and forgotten when it has gone") {
+  constexpr int64_t kMuchLaterNs = 60'000'000'000;
+  for (const bool is_queued : {true, false}) {
+    Turns turns;
+    CHECK(CallWide(&turns) == 0);
+    auto pin = turns.PinCall(WideOf(1).place);
+    if (!is_queued) pin.reset();
+    turns.NoteFree(kMuchLaterNs);
+    turns.NoteCalled(WideOf(1).place, kMuchLaterNs, /*is_free=*/true);
+    CHECK((turns.kept_until_ns() > kMuchLaterNs) == is_queued);
+  }
+}
+
 TEST_CASE("a script of another partition gets the next turn") {
   Turns turns;
   turns.NoteFree(kSomeTimeNs);
