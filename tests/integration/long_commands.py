@@ -7,7 +7,7 @@ import random
 import threading
 import time
 
-from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for, working
 from nodes import cluster, hand_over, leader_of, others
 from resp import Client
 from slots import key_of
@@ -187,6 +187,29 @@ def who_needs_other_partitions_gets_his_turn():
             stop.set()
             for thread in threads:
                 thread.join()
+
+
+@long
+@test
+def a_request_over_partitions_gets_its_turn_behind_a_long_queue():
+    """The scripts that are queued at one partition take longer than the longest turn."""
+    server = Server(partitions=2, cores=2, busy_reply_threshold=600_000, **SLOW_END)
+    keys = [key_of(partition, 2) for partition in (0, 1)]
+    script = "for i = 1, tonumber(ARGV[1]) do end return redis.call('INCR', KEYS[1])"
+    clients = 4
+
+    def run_script(key: str, loops: int) -> None:
+        with server.client(timeout=30 * PATIENCE) as c:
+            c("EVAL", script, 1, key, loops)
+
+    began = time.monotonic()
+    run_script("probe", 20_000_000)
+    loops = int(20_000_000 / (time.monotonic() - began))  # for a second
+    works = [lambda: run_script(keys[0], loops)] * clients
+    with server.client(timeout=30 * PATIENCE) as c, working(*works):
+        wait_for("the first script", lambda: c("EXISTS", keys[0]) == 1)
+        scripts_before = int(c("MGET", *keys)[0])
+        assert scripts_before <= 10 * clients, scripts_before
 
 
 def time_goes_on(work: tuple) -> None:
