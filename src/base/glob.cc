@@ -80,6 +80,7 @@ size_t PartLength(std::string_view pattern, size_t* p) {
 
 // Where `plain` comes next, from text[t] on; npos when it doesn't.
 size_t FindPlain(std::string_view text, size_t t, std::string_view plain) {
+  if (plain.empty()) return t;
   // In linear time, unlike std::string_view::find.
   const void* found = memmem(text.data() + t, text.size() - t, plain.data(), plain.size());
   if (found == nullptr) return std::string_view::npos;

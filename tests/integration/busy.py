@@ -20,14 +20,15 @@ def fill(c) -> None:
 
 def read_for(c, seconds: float) -> tuple:
     """A read that keeps a core busy for so long."""
+    # With a letter first, each position would call memmem, for which TSan checks all the rest of the member.
     pairs = 25
     while True:
         pairs *= 2
         # The quickest counts: other processes may have held the rest up.
-        read = functools.partial(c, "SSCAN", "s", 0, "MATCH", "*" + "a?" * pairs + "b*")
+        read = functools.partial(c, "SSCAN", "s", 0, "MATCH", "*" + "?a" * pairs + "b*")
         took = min(timeit.repeat(read, number=1, repeat=3))
         if took > 0.1:
-            return "SSCAN", "s", 0, "MATCH", "*" + "a?" * (int(pairs * seconds / took) + 1) + "b*"
+            return "SSCAN", "s", 0, "MATCH", "*" + "?a" * (int(pairs * seconds / took) + 1) + "b*"
 
 
 @test
