@@ -17,6 +17,8 @@ constexpr int64_t kElectionMs = 100;
 // For so long after the switch this node hopes for its parents' seals. The nodes that could send
 // them may be gone, and no leader of a child speaks to a node that isn't its member.
 constexpr int64_t kHopeMs = 5000;
+// For so long Log::free_bytes may not show what a copy has written, and so its claim stays.
+constexpr int64_t kUnsampledMs = 1200;
 
 // The child has a log, but its parents were damaged before its store was copied. They are sound
 // again, and other nodes may have no store of the child either.
@@ -175,7 +177,7 @@ void Repartitions::Copied(uint32_t change) {
   ChildStart& start = starts_.at(change);
   if (--start.copies == 0) {
     start.stage = ChildStart::Stage::kOver;
-    disk_claim_ -= start.bytes;
+    core_->RunAfter(kUnsampledMs, [this, bytes = start.bytes] { disk_claim_ -= bytes; });
   }
   Wake();
 }
