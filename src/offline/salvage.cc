@@ -28,6 +28,17 @@ bool IsGivenUp(const raft::Restored& log) {
   return log.left_at != 0 || log.damage != raft::Damage::kNone;
 }
 
+// Until a store has the first change of members, it names the node through which its own node
+// joined as the only one. A node that really is the only member knows that itself.
+bool IsOnlyAssumed(const raft::Membership& members, const Copy& best, const Survivor& voter) {
+  if (members != best.log->membership || members != raft::Membership{{voter.node}, {}, {}})
+    return false;
+  const auto copy = voter.copies.find(best.share.id);
+  if (copy == voter.copies.end()) return true;
+  const Result<raft::Membership> own = replica::LastMembership(*copy->second.log);
+  return !own.ok() || own.value() != members;
+}
+
 Result<txn::TermHistory> StoredTerms(storage::Store* store) {
   const Result<std::string> record = data::ReadTerms(store);
   RETURN_IF_ERROR(record.status());
@@ -188,7 +199,8 @@ class Salvager {
     RETURN_IF_ERROR(members.status());
     const auto vote_of = [&](raft::NodeId voter) {
       const auto survivor = std::ranges::find(survivors_, voter, &Survivor::node);
-      const bool votes = survivor != survivors_.end() && Votes(*survivor, *group);
+      const bool votes = survivor != survivors_.end() && Votes(*survivor, *group) &&
+                         !IsOnlyAssumed(members.value(), copies[0], *survivor);
       return votes ? raft::Vote::kGranted : raft::Vote::kRejected;
     };
     const bool has_quorum = raft::TallyOfQuorum(members.value(), vote_of) == raft::Tally::kWon;
