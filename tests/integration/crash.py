@@ -119,12 +119,9 @@ class Rounds:
         for connection in self.connections:
             connection.depth = self.random.choice([1, 4, 16, 64])
             connection.open(self.server.port)
-        goal = sum(c.answered for c in self.connections) + self.random.randrange(800)
+        goal = self.answered() + self.random.randrange(800)
         deadline = time.monotonic() + self.random.random() * 0.4
-        run_load(
-            self.connections,
-            lambda: time.monotonic() > deadline or sum(c.answered for c in self.connections) >= goal,
-        )
+        run_load(self.connections, lambda: time.monotonic() > deadline or self.answered() >= goal)
         self.end_server()
         crashed_ms = now_ms()
         for connection in self.connections:
@@ -214,18 +211,25 @@ class Rounds:
                 self.witness.numbers.clear()
                 self.witness.wrote = 0
 
+    def answered(self) -> int:
+        return sum(c.answered for c in self.connections)
+
+    def tested_enough(self) -> bool:
+        return self.answered() > 50 * self.number and self.in_doubt > self.number
+
     def report(self) -> None:
-        total = sum(c.answered for c in self.connections)
-        print(f"        {self.number} starts, {total} operations answered, {self.in_doubt} in doubt")
-        # Without these numbers nothing was tested.
-        assert total > 50 * self.number, f"only {total} operations in {self.number} rounds"
-        assert self.in_doubt > self.number, f"only {self.in_doubt} operations were in doubt"
+        counts = f"{self.number} starts, {self.answered()} operations answered, {self.in_doubt} in doubt"
+        print(f"        {counts}")
+        assert self.tested_enough(), f"too little was tested: {counts}"
 
 
 def run_rounds(count: int, partitions: int, cores: list[int]) -> None:
     rounds = Rounds(partitions, cores)
     rounds.prepare()
     for _ in range(scaled(count)):
+        rounds.run()
+    # The few kills under a sanitizer may all fall between requests.
+    while not rounds.tested_enough() and rounds.number < count:
         rounds.run()
     rounds.report()
 
