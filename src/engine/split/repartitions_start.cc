@@ -8,6 +8,7 @@
 #include "engine/engine.h"
 #include "engine/split/repartitions.h"
 #include "raft/membership.h"
+#include "storage/wal/log_thread.h"
 
 namespace holdfast::engine {
 namespace {
@@ -18,7 +19,7 @@ constexpr int64_t kElectionMs = 100;
 // them may be gone, and no leader of a child speaks to a node that isn't its member.
 constexpr int64_t kHopeMs = 5000;
 // For so long Log::free_bytes may not show what a copy has written, and so its claim stays.
-constexpr int64_t kUnsampledMs = 1200;
+constexpr int64_t kUnsampledMs = storage::Log::kIdleSampleMs + 200;
 
 // The child has a log, but its parents were damaged before its store was copied. They are sound
 // again, and other nodes may have no store of the child either.

@@ -16,9 +16,7 @@ namespace {
 constexpr size_t kSpareBatches = 16;
 constexpr int64_t kSampleNs = 100'000'000;
 
-// An idle log still samples the disk's free bytes: writes that were refused because the disk was
-// full must be accepted again once there is room.
-constexpr std::chrono::seconds kIdle{1};
+constexpr std::chrono::milliseconds kIdle{Log::kIdleSampleMs};
 // How often the thread looks while frames are written. It stands in for a core whose frame it finds
 // twice.
 constexpr std::chrono::milliseconds kWatch{5};

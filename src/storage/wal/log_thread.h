@@ -27,6 +27,10 @@ namespace holdfast::storage {
 // Methods are for the loop thread of the owning core, unless they say otherwise.
 class Log {
  public:
+  // An idle log still samples the disk's free bytes: writes that were refused because the disk was
+  // full must be accepted again once there is room.
+  static constexpr int64_t kIdleSampleMs = 1000;
+
   Log() = default;
   Log(const Log&) = delete;
   Log& operator=(const Log&) = delete;
@@ -53,7 +57,7 @@ class Log {
   virtual void RemoveObsolete(const AppliedIndexes& applied) = 0;
 
   // Free bytes of the disk that holds the log, sampled at most every 100 ms while the log is in
-  // use and every second while it is not (docs/pitfalls.md P43). Any thread.
+  // use and every kIdleSampleMs while it is not (docs/pitfalls.md P43). Any thread.
   virtual uint64_t free_bytes() const = 0;
 };
 
