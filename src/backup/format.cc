@@ -49,6 +49,17 @@ class Lines {
     const auto parsed = std::from_chars(word.data(), end, *number, 16);
     return !word.empty() && parsed.ptr == end;
   }
+  // Two digits for each byte. Debian 12 and 13 have no current function of Abseil for it in common.
+  [[nodiscard]] bool HexBytes(std::string* bytes) {
+    std::string_view word = Word();
+    for (; word.size() >= 2; word.remove_prefix(2)) {
+      const char* const end = word.data() + 2;
+      uint8_t byte = 0;
+      if (std::from_chars(word.data(), end, byte, 16).ptr != end) return false;
+      bytes->push_back(static_cast<char>(byte));
+    }
+    return word.empty();
+  }
   // A word and a number behind it.
   [[nodiscard]] bool Named(std::string_view name, uint64_t* number) {
     return Word() == name && Number(number);
@@ -190,7 +201,7 @@ Result<Manifest> DecodeManifest(std::string_view text) {
     manifest.base = std::move(base);
   }
   if (lines.Begin("shape")) {
-    manifest.shape = absl::HexStringToBytes(std::string(lines.Word()));
+    if (!lines.HexBytes(&manifest.shape)) return damaged;
     const Result<engine::Shape> shape = engine::Shape::Decode(manifest.shape, 1);
     if (!shape.ok() || shape.value().partitions.size() != partitions) return damaged;
   }

@@ -86,8 +86,11 @@ void Keyspace::NoteOwn(const Effect& effect) {
   if (effect.database == kReceiptsDatabase) {
     if (is_put) SetReceiptsMs(ReceiptMadeMs(effect.meta, ahead_ms_));
   } else if (IsMarksName(effect.key)) {
-    marks_.reset();
-    if (is_put) CHECK(marks_.emplace().Decode(effect.value));
+    if (is_put) {
+      CHECK(marks_.emplace().Decode(effect.value));
+    } else {
+      marks_.reset();
+    }
   } else if (effect.key == SourceName(options_.first_slot)) {
     has_source_ = is_put;
   } else if (IsSealName(effect.key)) {

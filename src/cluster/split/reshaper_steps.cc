@@ -123,8 +123,8 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
       return "its store is behind";
     }
   }
-  // A copy claims all of its room until it is done, beside what it has written by then. That is a
-  // little more than the original, and clients' writes need what is left.
+  // A copy claims all of its room until shortly after it is done, beside what it has written. That
+  // is a little more than the original, and clients' writes need what is left.
   const uint64_t bytes = repartitions_->PlannedBytes(change) * 9 / 4;
   if (core_->DiskRoom() < bytes) return "its leader's disk has no room for a copy of it";
   if (cluster_ == nullptr) return {};

@@ -8,20 +8,21 @@
 namespace holdfast::json {
 
 Targets InEditOrder(const Matches& matches, Nested nested, Work* work) {
-  Targets sorted;
-  for (const Match& match : matches) sorted.push_back(&match);
-  if (sorted.size() < 2) return sorted;
-  std::ranges::sort(sorted, [work](const Match* a, const Match* b) {
+  Targets targets;
+  for (const Match& match : matches) targets.push_back(&match);
+  if (targets.size() < 2) return targets;
+  std::ranges::sort(targets, [work](const Match* a, const Match* b) {
     work->Step();
     return a->location < b->location;
   });
-  Targets targets;
-  for (const Match* match : sorted) {
+  size_t kept = 0;
+  for (const Match* match : targets) {
     const bool is_covered =
-        !targets.empty() && match->location.starts_with(targets.back()->location) &&
-        (nested == Nested::kOutermost || match->levels == targets.back()->levels);
-    if (!is_covered) targets.push_back(match);
+        kept > 0 && match->location.starts_with(targets[kept - 1]->location) &&
+        (nested == Nested::kOutermost || match->levels == targets[kept - 1]->levels);
+    if (!is_covered) targets[kept++] = match;
   }
+  targets.resize(kept);
   std::ranges::reverse(targets);
   return targets;
 }

@@ -107,9 +107,10 @@ class Planner {
   Property& Define(std::string_view name, size_t slot, bool shows_null) {
     CountBytes(128 + name.size());
     const auto [entry, is_new] = properties_.insert_or_assign(std::string(name), Property{slot});
-    (is_new ? plan_.outputs.emplace_back()
-            : *std::ranges::find(plan_.outputs, name, &Aggregation::Output::name)) = {
-        entry->first, slot, shows_null};
+    Aggregation::Output& output =
+        is_new ? plan_.outputs.emplace_back()
+               : *std::ranges::find(plan_.outputs, name, &Aggregation::Output::name);
+    output = {entry->first, slot, shows_null};
     return entry->second;
   }
 
