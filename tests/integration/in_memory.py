@@ -322,7 +322,7 @@ def a_leader_that_is_cut_off_acknowledges_and_shows_nothing():
     with make_cache(leader) as c, cache_of(leader) as mixed, cache_of(leader) as reader:
         c("SET", "k", 1)
         for each in others(nodes, leader):
-            each.process.send_signal(signal.SIGSTOP)
+            each.pause()
         try:
             for request in (("MULTI",), ("SET", "m", 1), ("SELECT", 0), ("SET", "m", 1), ("EXEC",)):
                 mixed.send(*request)
@@ -346,7 +346,7 @@ def a_write_in_memory_waits_for_the_rounds_of_all_its_partitions():
             lead_all(old, 4)
             one("MSET", *(word for key in keys for word in (key, "old")))
             assert c.is_silent(0.3)  # nothing is on its way to it
-            old.process.send_signal(signal.SIGSTOP)
+            old.pause()
             try:
                 c.send("MULTI")  # so that it reads this connection before it hears of the election
                 lost, there = first_taken_over(one, other)
@@ -370,7 +370,7 @@ def no_old_value_comes_from_a_partition_that_has_another_leader():
             lead_all(old, 4)
             c("MSET", *(word for key in keys for word in (key, "old")))
             assert c.is_silent(0.3)  # nothing is on its way to it
-            old.process.send_signal(signal.SIGSTOP)
+            old.pause()
             try:
                 c.send("MULTI")  # so that it reads this connection before it hears of the election
                 lost, there = first_taken_over(one, other)

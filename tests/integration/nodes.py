@@ -1,7 +1,6 @@
 """Clusters of real processes."""
 
 import contextlib
-import os
 import signal
 
 from harness import SANITIZER, SLOWNESS, Server, equal, ports, wait_for
@@ -127,8 +126,7 @@ def others(nodes: list[Server], one: Server) -> list[Server]:
 
 @contextlib.contextmanager
 def paused(server: Server):
-    server.process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, server.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)  # until then its threads may answer
+    server.pause()
     try:
         yield
     finally:

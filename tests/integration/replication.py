@@ -3,7 +3,6 @@
 
 import signal
 import time
-from pathlib import Path
 
 from harness import PATIENCE, ReplyError, Server, equal, main, test, wait_for
 from nodes import cluster, leader_of, node, node_id, others, raft
@@ -14,12 +13,6 @@ from slots import key_of
 def follower_reads(server: Server) -> int:
     with server.client() as c:
         return int(c.info("stats")["follower_reads"])
-
-
-def pause(server: Server) -> None:
-    server.process.send_signal(signal.SIGSTOP)
-    stat = Path(f"/proc/{server.pid}/stat")
-    wait_for("it is stopped", lambda: stat.read_text().rpartition(")")[2].split()[0] == "T")
 
 
 def readonly(server: Server):
@@ -162,7 +155,7 @@ def without_a_majority_only_local_reads_are_answered():
         # Until it has a copy, it asks the leader.
         wait_for("it answers by itself", lambda: c("GET", "k") == b"old" and follower_reads(local) > 0)
     for each in nodes[1:]:
-        pause(each)
+        each.pause()
     nodes[0].kill()
     with local.client() as c:
         equal(c("GET", "k"), b"old")
@@ -193,7 +186,7 @@ def a_transaction_in_doubt_is_answered_with_one_error():
     with leader.client(timeout=30 * PATIENCE) as c, leader.client(timeout=30 * PATIENCE) as selects:
         c("SET", "n", 1)
         for each in others(nodes, leader):
-            pause(each)
+            each.pause()
         for command in (("MULTI",), ("INCR", "n"), ("INCR", "n"), ("EXEC",)):
             c.send(*command)
         for command in (("MULTI",), ("SELECT", 1), ("INCR", "n"), ("EXEC",)):
@@ -218,7 +211,7 @@ def a_lease_answers_reads_and_ends_in_time():
                 equal(d("SET", "k", i), "OK")
                 equal(c("GET", "k"), str(i).encode())
             # A leader that slept must not answer from the time before.
-            pause(leader)
+            leader.pause()
             c.send("GET", "k")
             wait_for("another leads", lambda: d.ask("SET", "k", "new") == "OK")
             leader.process.send_signal(signal.SIGCONT)

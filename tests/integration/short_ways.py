@@ -125,7 +125,7 @@ def answer_many_in_one_turn(server: Server) -> int:
     for each in clients:
         each("PING")
     for size in (1, 3000, 10_000):
-        server.process.send_signal(signal.SIGSTOP)
+        server.pause()
         for i, each in enumerate(clients):
             each.send("ECHO", str(i) * size)
         server.process.send_signal(signal.SIGCONT)

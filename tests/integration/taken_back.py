@@ -244,7 +244,7 @@ def a_script_that_has_given_way_goes_to_the_next_leader():
         giver.send(*gives_way)
         wait_for("they run", a_script_runs)
         giver.is_silent(1.5)
-        os.kill(old.pid, signal.SIGSTOP)
+        old.pause()
         try:
             for partition in (0, 1):
                 roles = lambda p=partition: [raft(node, f"partition_{p}")["role"] for node in nodes[1:]]
@@ -480,7 +480,7 @@ def a_string_that_the_copy_of_a_large_hash_has_replaced():
         for each in rest:
             each.kill()
         assert c.error("COPY", "big", "target", "REPLACE").startswith("INDOUBT")
-    os.kill(old.pid, signal.SIGSTOP)
+    old.pause()
     for each in rest:
         each.launch()
     for each in rest:
@@ -521,7 +521,7 @@ def leadership_lost_beside_a_long_command():
                 c("SADD", sets[i], *(f"{i}:{member}" for member in range(first, first + 4000)))
         for i in range(4):
             for each in nodes[1:]:
-                os.kill(each.pid, signal.SIGSTOP)
+                each.pause()
             long.send("SINTERSTORE", sets[0] + "2", *sets)
             time.sleep(0.005)
             # What is taken back waits for what was proposed before it.

@@ -124,7 +124,7 @@ def while_its_leader_steps_down(held: list[tuple], later: list[tuple]) -> tuple[
         c.send_raw(b"".join(encode(*request) for request in held))
         assert c.is_silent(0.05)
         for each in rest:
-            each.process.send_signal(signal.SIGSTOP)
+            each.pause()
         try:
             other.send("SCRIPT", "KILL")
             for request in later:
