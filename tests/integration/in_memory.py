@@ -346,15 +346,12 @@ def a_write_in_memory_waits_for_the_rounds_of_all_its_partitions():
             lead_all(old, 4)
             one("MSET", *(word for key in keys for word in (key, "old")))
             assert c.is_silent(0.3)  # nothing is on its way to it
-            old.pause()
-            try:
+            with paused(old):
                 c.send("MULTI")  # so that it reads this connection before it hears of the election
                 lost, there = first_taken_over(one, other)
                 there("SET", keys[lost], "new")
                 for request in (("SET", keys[0 if lost else 1], 1), ("SELECT", 0), ("GET", keys[lost]), ("SELECT", CACHE), ("EXEC",)):
                     c.send(*request)
-            finally:
-                old.process.send_signal(signal.SIGCONT)
             reply = c.read_n(6)[-1]
             assert isinstance(reply, ReplyError) or reply[2] == b"new", reply
             c("SELECT", CACHE)
@@ -370,16 +367,13 @@ def no_old_value_comes_from_a_partition_that_has_another_leader():
             lead_all(old, 4)
             c("MSET", *(word for key in keys for word in (key, "old")))
             assert c.is_silent(0.3)  # nothing is on its way to it
-            old.pause()
-            try:
+            with paused(old):
                 c.send("MULTI")  # so that it reads this connection before it hears of the election
                 lost, there = first_taken_over(one, other)
                 there("SET", keys[lost], "new")
                 copy = f"{{{keys[0 if lost else 1]}}}{attempt}"
                 c.send("COPY", keys[lost], copy)
                 c.send("EXEC")
-            finally:
-                old.process.send_signal(signal.SIGCONT)
             c.read_n(3)
             assert one("GET", copy) in (None, b"new")
 
