@@ -1,8 +1,9 @@
 """What all integration tests stand on: servers of their own on free ports, and the run of the tests.
 
 A file of tests is executable, registers functions by @test and ends with harness.main(). It tests the
-binary that $HOLDFAST names (default build/holdfast). Tests wait for conditions with a deadline,
-never for a time. Behind each test its servers are ended by SIGTERM and have to exit with 0, so that
+binary that $HOLDFAST names (default build/holdfast). A test that needs something to happen waits
+for that condition, with a deadline: wait_for(). A fixed sleep is fit only to let time pass, or to show that
+nothing happens meanwhile. Behind each test its servers are ended by SIGTERM and have to exit with 0, so that
 every test also tests that: a crash or a sanitizer's report fails it.
 
 With $HOLDFAST_PARTITIONS=16 servers have so many partitions on two cores, with $HOLDFAST_CORES=4 so many
@@ -69,6 +70,15 @@ def wait_for(what: str, condition, timeout: float = 20):
         time.sleep(pause)
         pause = min(pause * 1.5, 0.05)
     return value
+
+
+def pause(process: subprocess.Popen) -> None:
+    """SIGSTOP, and waits until the process has stopped or ended: until then its threads may answer."""
+    process.send_signal(signal.SIGSTOP)
+    # Another thread may have taken the exit code meanwhile.
+    with contextlib.suppress(ChildProcessError):
+        if process.returncode is None:
+            os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
 @contextlib.contextmanager
@@ -238,9 +248,8 @@ class Server:
         self.process.wait()
 
     def pause(self) -> None:
-        """SIGSTOP, and waits for it: until then its threads may answer."""
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        """SIGSTOP, and waits until it has stopped."""
+        pause(self.process)
 
     def terminate(self) -> int:
         """SIGTERM; the exit code."""
@@ -446,5 +455,5 @@ def main() -> None:
 
 __all__ = [
     "BINARY", "Client", "Closed", "IS_REDIS", "PATIENCE", "ReplyError", "SANITIZER", "SLOWNESS", "Server", "equal",
-    "long", "main", "ports", "refused_start", "scaled", "temp_dir", "test", "wait_for",
+    "long", "main", "pause", "ports", "refused_start", "scaled", "temp_dir", "test", "wait_for",
 ]  # fmt: skip
