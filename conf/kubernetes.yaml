@@ -75,7 +75,7 @@ spec:
                   matchLabels: {app: holdfast}
       containers:
         - name: holdfast
-          image: holdfast:0.4.0
+          image: holdfast:0.5.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

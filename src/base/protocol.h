@@ -12,7 +12,8 @@
 namespace holdfast {
 
 inline constexpr uint16_t kProtocolMin = 3;
-inline constexpr uint16_t kProtocolMax = 6;
+// Release 0.4.0 has version 6. What is new since then belongs to this one.
+inline constexpr uint16_t kProtocolMax = 7;
 // A peer takes requests that a lost leader may have served.
 inline constexpr uint16_t kProtocolWithDoubt = 4;
 // Nonces name the process.
