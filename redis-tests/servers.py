@@ -8,6 +8,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
 from importlib.machinery import SourceFileLoader
@@ -15,6 +16,9 @@ from importlib.util import module_from_spec, spec_from_loader
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
+sys.path.append(str(ROOT / "tests/integration"))
+
+import server_faults  # noqa: E402
 
 START_DEADLINE_S = 30
 STOP_DEADLINE_S = 15
@@ -142,6 +146,10 @@ class Server:
             return f"the server didn't end within {STOP_DEADLINE_S} s of SIGTERM"
         return None if status == 0 else f"after SIGTERM the server ended with {describe(status)}"
 
+    def faults(self) -> list[str]:
+        """Reports in the log, which a server may survive."""
+        return [f"the server: {fault}" for fault in server_faults.Log(self.log).new_faults()]
+
     def kill(self) -> None:
         self._processes.kill(self._child)
 
@@ -262,6 +270,9 @@ class Cluster:
             return str(error)
         bad = [node for node in self._cluster.nodes if node.exit_code() != 0]
         return "\n".join(f"after SIGTERM {node} ended with {node.exit_code()}" for node in bad) or None
+
+    def faults(self) -> list[str]:
+        return server_faults.Watch(self._cluster.nodes).new_faults()
 
     def kill(self) -> None:
         for node in self._cluster.nodes:

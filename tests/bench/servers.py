@@ -7,10 +7,15 @@ import signal
 import socket
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.append(os.path.join(ROOT, "tests", "integration"))
+
+import server_faults  # noqa: E402
+
 HOLDFAST = os.environ.get("HOLDFAST", os.path.join(ROOT, "build", "holdfast"))
 # The command that starts the peer. It may be one of another system: "chroot DIR valkey-server".
 REDIS = shlex.split(os.environ.get("REDIS_SERVER", "redis-server"))
@@ -65,6 +70,7 @@ class Server:
         self.directory = tempfile.mkdtemp(prefix=f"holdfast-bench-{kind}-", dir=f"{self.root}/tmp" if self.root else None)
         self.port = free_port()
         self.process = None
+        self._output = None  # of the process
 
     def start(self):
         if self.kind == "holdfast":
@@ -75,10 +81,11 @@ class Server:
                        "--appendonly", "yes", "--appendfsync", "always", "--save", "",
                        "--auto-aof-rewrite-percentage", "0", "--loglevel", "warning"]
         began = time.monotonic()
-        self.process = subprocess.Popen(command + self.extra, stdout=subprocess.DEVNULL)
+        self._output = tempfile.TemporaryFile()
+        self.process = subprocess.Popen(command + self.extra, stdout=self._output, stderr=subprocess.STDOUT)
         while time.monotonic() - began < START_DEADLINE_S:
             if self.process.poll() is not None:
-                raise SystemExit(f"{self.kind} ended with {self.process.returncode}")
+                raise SystemExit(f"{self.kind} ended with {self.process.returncode}\n{self._output_text()}")
             try:
                 if self.command(b"PING").startswith(b"+PONG"):
                     return time.monotonic() - began
@@ -89,17 +96,29 @@ class Server:
     def stop(self):
         if self.process is None:
             return
+        has_ended = self.process.poll() is not None
         self.process.send_signal(signal.SIGTERM)
         try:
             self.process.wait(60)
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait()
-        self.process = None
+        code, self.process = self.process.returncode, None
+        output = self._output_text()
+        self._output.close()
+        server_faults.check(code, output)
+        if has_ended:
+            raise SystemExit(f"{self.kind} had ended by itself with {code}\n{output}")
+
+    def _output_text(self):
+        self._output.seek(0)
+        return self._output.read().decode(errors="replace")
 
     def close(self):
-        self.stop()
-        shutil.rmtree(self.directory, ignore_errors=True)
+        try:
+            self.stop()
+        finally:
+            shutil.rmtree(self.directory, ignore_errors=True)
 
     def command(self, *args):
         with socket.create_connection(("127.0.0.1", self.port), timeout=60) as s:

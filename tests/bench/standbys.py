@@ -22,7 +22,7 @@ def two_regions(round_trip_ms: int | None):
         with Regions(round_trip_ms) as regions:
             yield regions
     finally:
-        harness._clean_up()
+        harness.discard_servers()
 
 
 def begin_load(server, seconds: float) -> subprocess.Popen:

@@ -6,6 +6,7 @@ import time
 from datetime import datetime, timezone
 from pathlib import Path
 
+import server_faults
 from harness import BINARY, Server, clean_environment, equal, temp_dir, wait_for
 from nodes import voters
 
@@ -17,6 +18,7 @@ def run(*words, password: str = "") -> tuple[int, str]:
     environment = clean_environment() | ({"REDISCLI_AUTH": password} if password else {})
     command = [BINARY, *map(str, words)]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=300, check=False)
+    server_faults.check(done.returncode, done.stdout + done.stderr)
     return done.returncode, done.stdout + done.stderr
 
 

@@ -362,6 +362,7 @@ def machines_cloned_before_there_was_a_cluster():
     shutil.copytree(nodes[0].directory, nodes[1].directory, ignore=shutil.ignore_patterns("lock"))
     for each in nodes[:2]:
         each.launch()
+        each.allow_exit()
     ended = wait_for("one of them ends", lambda: [each for each in nodes[:2] if not each.is_running()])
     for each in ended:
         each.wait_exit()
@@ -405,6 +406,7 @@ def a_node_that_ends_at_any_step_of_its_join_tries_again():
         syncs += 3
         assert syncs < 200, joiner.log_tail()
         joiner.launch({"LD_PRELOAD": str(SHIM), "SHIM_DIR": str(joiner.directory), "SHIM_FAIL": f"sync:{syncs}"})
+        joiner.allow_exit()
         wait_for("it ends or has joined", lambda: not joiner.is_running() or (joiner.directory / "wal").exists())
         joiner.kill()
     joiner.start()

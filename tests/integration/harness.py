@@ -3,8 +3,14 @@
 A file of tests is executable, registers functions by @test and ends with harness.main(). It tests the
 binary that $HOLDFAST names (default build/holdfast). A test that needs something to happen waits
 for that condition, with a deadline: wait_for(). A fixed sleep is fit only to let time pass, or to show that
-nothing happens meanwhile. Behind each test its servers are ended by SIGTERM and have to exit with 0, so that
-every test also tests that: a crash or a sanitizer's report fails it.
+nothing happens meanwhile.
+
+After each test its servers are ended by SIGTERM and have to exit with 0. At every end of a server, also by
+kill(), its exit code and its log are searched for a crash, a sanitizer's report and a failed CHECK
+(server_faults.py). These fail the test. So does a server that ends by itself, unless the test calls
+wait_exit() or allow_exit(). A test that provokes a fault declares it by expect_fault().
+
+What can't be tested on this machine is left out by skip() or skip_part(), and is counted apart.
 
 With $HOLDFAST_PARTITIONS=16 servers have so many partitions on two cores, with $HOLDFAST_CORES=4 so many
 cores and partitions, unless the test says otherwise: nothing may depend on these numbers.
@@ -29,7 +35,9 @@ import threading
 import time
 import traceback
 from pathlib import Path
+from typing import NoReturn
 
+import server_faults
 from resp import Client, Closed, ReplyError
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -168,6 +176,18 @@ def clean_environment() -> dict[str, str]:
     return {k: v for k, v in os.environ.items() if not k.startswith("HOLDFAST")}
 
 
+class Process(subprocess.Popen):
+    """A server's process, which knows whether the test has caused or awaited its end."""
+
+    exit_expected = False
+
+    def send_signal(self, sig: int) -> None:
+        """Also that of kill() and terminate()."""
+        if sig in server_faults.SENT_BY_TESTS and self.poll() is None:
+            self.exit_expected = True
+        super().send_signal(sig)
+
+
 class Server:
     """One server process. Options are given as keywords: wal_segment_bytes="64kb"."""
 
@@ -177,9 +197,11 @@ class Server:
         self.port = ports.take()
         self.options = options
         self.login = login or {}  # what its clients say of themselves: user=, password=
-        self.process: subprocess.Popen | None = None
+        self.process: Process | None = None
         self.log = temp_dir() / "log"
-        self.exit_expected = False  # whether the test itself ends or crashes the process
+        self.faults: list[str] = []  # of all its processes; they fail the test even if it catches the exception
+        self._expected_faults: dict[str, bool] = {}  # by a part of the text: whether it has come
+        self._logs: list[server_faults.Log] = []  # of the last process; empty when its end has been examined
         _servers.append(self)
         if start:
             self.start()
@@ -201,15 +223,20 @@ class Server:
     def launch(self, environment: dict[str, str] | None = None, **changes) -> None:
         """Starts the process and doesn't wait."""
         assert self.process is None or self.process.poll() is not None, "it still runs"
-        self.exit_expected = False
+        self._check_end()
+        log_file = {**self.options, **changes}.get("log_file")
+        logs = [server_faults.Log(Path(path)) for path in (self.log, log_file) if path]
+        for log in logs:
+            log.skip_to_end()
         with self.log.open("ab") as out:
-            self.process = subprocess.Popen(
+            self.process = Process(
                 self.command(**changes),
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=subprocess.STDOUT,
                 env={**clean_environment(), **(environment or {})},
             )
+        self._logs = logs
 
     def start(self, **changes) -> "Server":
         """Starts the process and waits until it answers."""
@@ -243,9 +270,9 @@ class Server:
 
     def kill(self) -> None:
         """kill -9."""
-        self.exit_expected = True
         self.process.kill()
         self.process.wait()
+        self._check_end()
 
     def pause(self) -> None:
         """SIGSTOP, and waits until it has stopped."""
@@ -254,14 +281,58 @@ class Server:
     def terminate(self) -> int:
         """SIGTERM; the exit code."""
         self.process.terminate()
+        if self.process.returncode is not None:
+            self._check_end()  # it had ended before
         return self.wait_exit()
 
     def wait_exit(self) -> int:
-        self.exit_expected = True
+        """The exit code of a server that is meant to end, which is never that of an undeclared crash."""
+        process = self.process
+        process.exit_expected = True
         try:
-            return self.process.wait(STOP_DEADLINE_S)
+            code = process.wait(STOP_DEADLINE_S)
         except subprocess.TimeoutExpired:
             raise AssertionError(f"the server didn't exit in {STOP_DEADLINE_S} s") from None
+        self._check_end()
+        return code
+
+    def allow_exit(self) -> None:
+        """Declares that the running process may end by itself, as at a disk's error. A crash stays a fault."""
+        self.process.exit_expected = True
+
+    def expect_fault(self, text: str) -> None:
+        """Declares a fault that the test provokes, by a part of its description. It has to come."""
+        self._expected_faults[text] = False
+
+    def _examine_end(self) -> list[str]:
+        """The faults of the process, which has ended. Only the first call finds them."""
+        logs, self._logs = self._logs, []
+        if not logs:
+            return []
+        code = self.process.returncode
+        found = server_faults.in_exit_code(code)
+        if not found and not self.process.exit_expected:
+            found = [f"it had ended by itself with {code}"]
+        for log in logs:
+            found += log.new_faults()
+        faults = []
+        for fault in found:
+            declared = [text for text in self._expected_faults if text in fault]
+            self._expected_faults |= dict.fromkeys(declared, True)
+            if not declared:
+                faults.append(f"the server on port {self.port}: {fault}")
+        self.faults += faults
+        return faults
+
+    def _check_end(self) -> None:
+        faults = self._examine_end()
+        assert not faults, "\n".join(faults)
+
+    def _all_faults(self) -> list[str]:
+        """At the end of the test, when no process runs."""
+        self._examine_end()
+        missing = [text for text, has_come in self._expected_faults.items() if not has_come]
+        return self.faults + [f"the server on port {self.port} lacks the expected fault: {text}" for text in missing]
 
     def restart(self, **changes) -> "Server":
         """Ends it cleanly and starts it on the same directory."""
@@ -312,6 +383,7 @@ def refused_start(arguments: list[str], environment: dict[str, str] | None = Non
         cwd=cwd,
         check=False,
     )
+    server_faults.check(process.returncode, process.stdout + process.stderr)
     output = process.stderr.decode()
     equal(process.returncode, 1, f"exit code of {arguments}, which wrote {output!r}")
     lines = output.splitlines()
@@ -323,6 +395,7 @@ def refused_start(arguments: list[str], environment: dict[str, str] | None = Non
 
 _tests: list[tuple[str, object, float]] = []
 _long: set[str] = set()
+_skipped_parts: dict[str, str] = {}  # of the running test, with their reasons
 
 
 def test(argument):
@@ -343,6 +416,20 @@ def long(function):
     return function
 
 
+class _Skipped(BaseException):
+    pass
+
+
+def skip(reason: str) -> NoReturn:
+    """Ends the test as skipped. The reason says what this machine or build lacks."""
+    raise _Skipped(reason)
+
+
+def skip_part(part: str, reason: str) -> None:
+    """Notes that the test goes on without one of its parts, which counts as skipped."""
+    _skipped_parts[part] = reason
+
+
 class _Deadline(BaseException):
     pass
 
@@ -352,18 +439,9 @@ def _on_alarm(*_):
 
 
 def _end_servers() -> list[str]:
-    """Ends what runs; what was wrong with it."""
+    """Ends what runs; what was wrong with any server of the test."""
     faults = []
-    running = []
-    for server in _servers:
-        process = server.process
-        if process is None:
-            continue
-        code = process.poll()
-        if code is None:
-            running.append(server)
-        elif not server.exit_expected:
-            faults.append(f"the server on port {server.port} had ended by itself with {code}")
+    running = [server for server in _servers if server.is_running()]
     # All at once: one after the other, each would wait to hand its partitions to a node that has ended.
     for server in running:
         server.process.send_signal(signal.SIGCONT)
@@ -379,7 +457,19 @@ def _end_servers() -> list[str]:
             continue
         if code != 0:
             faults.append(f"the server on port {server.port} exited with {code} at SIGTERM")
-    return faults
+    return faults + [fault for server in _servers for fault in server._all_faults()]
+
+
+def discard_servers() -> None:
+    """Kills all servers and removes their data, for programs without main(). Raises AssertionError for a fault."""
+    try:
+        for server in _servers:
+            if server.is_running():
+                server.kill()
+        faults = _end_servers()
+        assert not faults, "\n".join(faults)
+    finally:
+        _clean_up()
 
 
 def _clean_up() -> None:
@@ -393,26 +483,35 @@ def _clean_up() -> None:
     _directories.clear()
 
 
-def _run_one(function, deadline_s: float) -> str | None:
-    """None, or why it failed."""
-    fault = None
+def _run_one(function, deadline_s: float) -> tuple[str | None, str | None]:
+    """Why it failed, and why it was skipped. Each is None if it wasn't so."""
+    fault = skip_reason = None
+    _skipped_parts.clear()
     signal.setitimer(signal.ITIMER_REAL, deadline_s * SLOWNESS)
     try:
         function()
+    except _Skipped as skipped:
+        skip_reason = str(skipped)
     except _Deadline:
         fault = f"took longer than {deadline_s * SLOWNESS} s\n" + traceback.format_exc()
     except Exception:
         fault = traceback.format_exc()
     finally:
         signal.setitimer(signal.ITIMER_REAL, 0)
-    faults = _end_servers()
-    if fault is None and faults:
-        fault = "\n".join(faults)
+    # A server's fault is often the cause of the test's own failure, so both are shown.
+    faults = [each for each in _end_servers() if each not in (fault or "")]
+    if faults:
+        fault = (fault or "") + "\n".join(faults)
     if fault is not None:
         for server in _servers:
             fault += f"\n--- end of the log of the server on port {server.port}\n{server.log_tail()}"
     _clean_up()
-    return fault
+    return fault, skip_reason
+
+
+def sum_line(passed: int, failed: int, skipped: int) -> str:
+    """A step's last line, as utils/test_runner.py reads it."""
+    return f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else "")
 
 
 def main() -> None:
@@ -435,25 +534,31 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     seed = options.seed if options.seed is not None else random.SystemRandom().randrange(1 << 32)
     print(f"seed {seed}", flush=True)
-    passed = failed = 0
+    passed = failed = skipped = 0
     for name, function, deadline_s in chosen:
         # Each test has the same choices, whichever others run.
         random.seed(f"{seed} {name}")
         started = time.monotonic()
-        fault = _run_one(function, deadline_s)
+        fault, skip_reason = _run_one(function, deadline_s)
         seconds = time.monotonic() - started
-        if fault is None:
+        for part, reason in _skipped_parts.items():
+            skipped += 1
+            print(f"skipped {name} ({part}): {reason}", flush=True)
+        if fault is None and skip_reason is not None:
+            skipped += 1
+            print(f"skipped {name}: {skip_reason}", flush=True)
+        elif fault is None:
             passed += 1
             print(f"ok      {name} ({seconds:.1f} s)", flush=True)
         else:
             failed += 1
             print(f"FAILED  {name} ({seconds:.1f} s)", flush=True)
             print("\n".join("    " + line for line in fault.splitlines()), flush=True)
-    print(f"{passed} passed, {failed} failed", flush=True)
-    sys.exit(1 if failed or not passed else 0)
+    print(sum_line(passed, failed, skipped), flush=True)
+    sys.exit(1 if failed or not passed + skipped else 0)
 
 
 __all__ = [
     "BINARY", "Client", "Closed", "IS_REDIS", "PATIENCE", "ReplyError", "SANITIZER", "SLOWNESS", "Server", "equal",
-    "long", "main", "pause", "ports", "refused_start", "scaled", "temp_dir", "test", "wait_for",
+    "long", "main", "pause", "ports", "refused_start", "scaled", "skip", "skip_part", "temp_dir", "test", "wait_for",
 ]  # fmt: skip

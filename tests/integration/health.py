@@ -6,6 +6,7 @@ import socket
 import subprocess
 
 from encrypted import TlsServer, certificates
+import server_faults
 from harness import BINARY, PATIENCE, ROOT, Server, clean_environment, equal, main, ports, temp_dir, test, wait_for
 from nodes import cluster, leader_of, others
 
@@ -22,7 +23,9 @@ def ping(*arguments, environment=None) -> subprocess.CompletedProcess:
 
 
 def healthy(server: Server, *arguments) -> bool:
-    return ping("--port", server.port, *arguments).returncode == 0
+    done = ping("--port", server.port, *arguments)
+    server_faults.check(done.returncode, done.stdout + done.stderr)
+    return done.returncode == 0
 
 
 # --- Health checks ------------------------------------------------------------------------------

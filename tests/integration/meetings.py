@@ -3,6 +3,7 @@
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
+import server_faults
 from harness import Server, clean_environment, equal, wait_for
 
 
@@ -14,6 +15,7 @@ def attend(server: Server, *words, environment=None) -> tuple[int, str]:
     """The exit code and the output of the tool, which gets the node's options."""
     command = [*server.command(), *map(str, words)]
     done = subprocess.run(command, env=clean_environment() | (environment or {}), capture_output=True, text=True, timeout=120, check=False)
+    server_faults.check(done.returncode, done.stdout + done.stderr)
     return done.returncode, done.stdout + done.stderr
 
 

@@ -7,7 +7,8 @@ import subprocess
 from pathlib import Path
 
 from backups import ARCHIVE, archived, recovered, take
-from harness import BINARY, Server, clean_environment, equal, long, main, ports, refused_start, temp_dir, test, wait_for
+import server_faults
+from harness import BINARY, Server, clean_environment, equal, long, main, ports, refused_start, skip_part, temp_dir, test, wait_for
 from nodes import cluster, leader_of, members, node, node_id, others, paused, raft, voters
 from placed import placed, stay, without
 from shapes import ready
@@ -18,9 +19,11 @@ LEAP = 1_000_000  # --sequence-leap unless it is given
 
 
 def run(*arguments) -> subprocess.CompletedProcess:
-    return subprocess.run(
+    done = subprocess.run(
         [BINARY, *map(str, arguments)], capture_output=True, text=True, timeout=120, env=clean_environment(), check=False
     )
+    server_faults.check(done.returncode, done.stdout + done.stderr)
+    return done
 
 
 def output(*arguments) -> str:
@@ -210,6 +213,8 @@ def an_interrupted_recovery_has_to_run_again():
         owner = 1234
         for path in [nodes[0].directory, *nodes[0].directory.rglob("*")]:
             os.chown(path, owner, owner)
+    else:
+        skip_part("files of another user", "only root can give files away")
     line = refused_start([*nodes[0].command()[1:]])
     assert "interrupted" in line and "--recover" in line, line
     assert "interrupted" in output("--inspect", nodes[0].directory)
@@ -281,7 +286,9 @@ def a_recovery_with_another_node_may_be_interrupted_at_any_sync():
             shutil.rmtree(survivor.directory)
             shutil.copytree(behind, survivor.directory)
             fault = {"LD_PRELOAD": str(SHIM), "SHIM_DIR": str(survivor.directory), "SHIM_FAIL": f"sync:{sync}"}
-            if subprocess.run(words, env=clean_environment() | fault, capture_output=True, timeout=60, check=False).returncode == 0:
+            done = subprocess.run(words, env=clean_environment() | fault, capture_output=True, timeout=60, check=False)
+            server_faults.check(done.returncode, done.stdout + done.stderr)
+            if done.returncode == 0:
                 break
             recovered(survivor, "--with", donor.directory)
             with survivor.client() as c:
@@ -326,7 +333,8 @@ def an_interrupted_recovery_ends_the_archive_of_the_old_cluster():
     for rename in range(1, 200):
         fault = {"LD_PRELOAD": str(SHIM), "SHIM_FAIL": f"rename:{rename}"}
         words = [BINARY, "--recover", survivor.directory, "--yes"]
-        subprocess.run(words, env=clean_environment() | fault, capture_output=True, timeout=60, check=False)
+        done = subprocess.run(words, env=clean_environment() | fault, capture_output=True, timeout=60, check=False)
+        server_faults.check(done.returncode, done.stdout + done.stderr)
         if identity.read_bytes()[24:32] != cluster_id:
             break
     recovered(survivor)

@@ -4,6 +4,7 @@ import os
 import subprocess
 from pathlib import Path
 
+import server_faults
 from harness import BINARY, Server, clean_environment, equal, wait_for
 from resp import Client
 
@@ -13,6 +14,7 @@ def import_data(*words, password: str = "") -> tuple[int, str]:
     environment = clean_environment() | ({"REDISCLI_AUTH": password} if password else {})
     command = [BINARY, "--import", *map(str, words)]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=200, check=False)
+    server_faults.check(done.returncode, done.stdout + done.stderr)
     return done.returncode, done.stdout + done.stderr
 
 
