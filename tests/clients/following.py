@@ -13,7 +13,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "integration"))
 
-from harness import ROOT, Closed, ReplyError, Server, equal, long, main, ports, test, wait_for  # noqa: E402
+from harness import ROOT, Closed, ReplyError, Server, equal, long, main, pause, ports, test, wait_for  # noqa: E402
 from nodes import cluster, leader_of  # noqa: E402
 from programs import LIBRARIES, Examples, Running  # noqa: E402
 
@@ -107,7 +107,7 @@ def followers_miss_nothing_when_each_node_is_killed_and_begin_anew_after_gone():
         # They are away, without a connection that would bring them the changes.
         for follower in followed.followers:
             follower.lines.clear()
-            follower.process.send_signal(signal.SIGSTOP)
+            pause(follower.process)
         for node in followed.nodes:
             node.kill()
         for node in followed.nodes:
@@ -137,7 +137,7 @@ def followers_leave_a_node_that_hangs():
     try:
         followed.check()
         for node in followed.nodes:
-            node.process.send_signal(signal.SIGSTOP)
+            node.pause()
             followed.write(3, but=node)
             followed.check()
             node.process.send_signal(signal.SIGCONT)

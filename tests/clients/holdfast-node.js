@@ -3,6 +3,7 @@
 'use strict';
 
 const { execFile } = require('child_process');
+const fs = require('fs');
 const net = require('net');
 const path = require('path');
 const { performance } = require('perf_hooks');
@@ -301,11 +302,19 @@ async function sleeper() {
   client.close();
 }
 
+// SIGSTOP, and waits until all threads have stopped: until then they may go on working.
+async function stopProcess(child) {
+  const tasks = `/proc/${child.pid}/task`;
+  const hasStopped = (task) => fs.readFileSync(`${tasks}/${task}/stat`, 'utf8').includes(') T ');
+  child.kill('SIGSTOP');
+  await waitFor('the process has stopped', () => fs.readdirSync(tasks).every(hasStopped));
+}
+
 async function paused(client) {
   const child = another('sleeper');
   const end = ended(child);
   await new Promise((resolve) => child.once('message', resolve));
-  child.kill('SIGSTOP');
+  await stopProcess(child);
   const held = await client.lock('sleeper');
   await pause(1000);
   child.kill('SIGCONT');

@@ -558,7 +558,7 @@ def logs_of_several_nodes():
     expected = {}
     for round_ in range(scaled(6)):
         away = nodes[round_ % 3]
-        os.kill(away.pid, signal.SIGSTOP)
+        away.pause()
         try:
             rest = others(nodes, away)
             with leader_of(rest).client() as c:

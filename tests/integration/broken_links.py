@@ -159,7 +159,7 @@ def a_node_that_dies_while_it_joins_is_no_copy():
     first, second = cluster(2)
     relay = Relay(first.options["cluster_port"])
     new = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", join=f"127.0.0.1:{relay.port}")
-    second.process.send_signal(signal.SIGSTOP)  # so that it isn't let in yet
+    second.pause()  # so that it isn't let in yet
     try:
         new.launch()
         wait_for("it has asked", lambda: "it was asked to let this node in" in new.log_text())

@@ -389,7 +389,7 @@ def who_waits_for_a_value_outlasts_a_script_that_is_taken_back():
         c("SET", "k", "x" * 1000)
         wait_cold(c, 1)
         other("PING")
-        os.kill(server.pid, signal.SIGSTOP)  # so that both are taken in one turn
+        server.pause()  # so that both are taken in one turn
         c.send_raw(encode("APPEND", "k", "x") + encode("STRLEN", "k"))
         other.send("EVAL", "for i = 1, 30 do redis.call('SET', i, string.rep('x', 100000)) end", 0)
         os.kill(server.pid, signal.SIGCONT)
@@ -625,7 +625,7 @@ def a_transfer_leaves_alone_who_waits_for_a_copy():
         unblocked.send("BLPOP", "c", 0)
         wait_for("blocked clients", lambda: int(client.info("clients")["blocked_clients"]) == 2)
         target = nodes.node_id(stopped)
-        os.kill(stopped.pid, signal.SIGSTOP)
+        stopped.pause()
         try:
             client("COPY", "a", "b")
             client.ask("CLUSTER", "TRANSFER", 0, target)  # may take longer than it waits

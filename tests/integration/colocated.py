@@ -149,7 +149,7 @@ def a_client_is_unblocked_while_nobody_leads():
         number = waits("CLIENT", "ID")
         waits.send("BLPOP", KEYS[1], KEYS[3], 0)
         wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
-        os.kill(second.pid, signal.SIGSTOP)
+        second.pause()
         wait_for("nobody leads", lambda: "leader" not in leaders())
         equal(c("CLIENT", "UNBLOCK", number), 1)
         os.kill(second.pid, signal.SIGCONT)

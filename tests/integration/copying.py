@@ -9,7 +9,7 @@ import threading
 from pathlib import Path
 
 from encrypted import TlsServer, certificates
-from harness import BINARY, PATIENCE, Server, clean_environment, equal, long, main, ports, scaled, temp_dir, test, wait_for
+from harness import BINARY, PATIENCE, Server, clean_environment, equal, long, main, pause, ports, scaled, temp_dir, test, wait_for
 from nodes import cluster
 from placed import placed, stay, without
 from redis_servers import Redis, content, fill
@@ -353,7 +353,7 @@ def lost_events_are_made_up_for():
         there("SET", "first", 1)
         tool = Copying(url_of(redis), target)
         tool.wait_for("press Enter")
-        tool.process.send_signal(signal.SIGSTOP)
+        pause(tool.process)
         there("EVAL", "for i = 1, 60000 do redis.call('SET', string.rep('k', 500) .. i, i) end", 0)
         wait_for("it is disconnected", lambda: b" psub=1 " not in there("CLIENT", "LIST"))
         tool.process.send_signal(signal.SIGCONT)

@@ -141,7 +141,7 @@ def a_replica_that_lags_takes_nothing_over():
     redis = follower(followed)
     for end in ("timeout", "abort", "lost"):
         with followed.client() as c, nodes[1].client() as other:
-            os.kill(redis.pid, signal.SIGSTOP)
+            redis.pause()
             equal(other("SET", "not there yet", end), "OK")
             equal(c("FAILOVER", *(("TIMEOUT", 500) if end == "timeout" else ())), "OK")
             assert other.error("SET", "k", "v").startswith("READONLY")
@@ -159,14 +159,14 @@ def who_ends_it_has_it_ended():
     redis = follower(server)
     with server.client() as c:
         for i in range(50):
-            os.kill(redis.pid, signal.SIGSTOP)
+            redis.pause()
             equal(c("SET", "not there yet", i), "OK")
             equal(c("FAILOVER"), "OK")
             time.sleep(0.001 * (i % 13))
             equal(c("FAILOVER", "ABORT"), "OK")
             equal(c("SET", "last", i), "OK")
             os.kill(redis.pid, signal.SIGCONT)
-        os.kill(redis.pid, signal.SIGSTOP)
+        redis.pause()
         equal(c("SET", "not there yet", "at all"), "OK")
         equal(c("FAILOVER"), "OK")
         assert "REPLICAOF NO ONE" in c.error("REPLICAOF", "127.0.0.1", redis.port)

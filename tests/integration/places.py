@@ -247,7 +247,7 @@ def nodes_that_have_left_elect_nobody():
         answer(c, "SET", "k", "new")
     nodes[0].restart()
     for each in nodes[3:]:
-        each.process.send_signal(signal.SIGSTOP)
+        each.pause()
     wait_for("it misses the leader", lambda: raft(nodes[0])["leader"] == "0" * 16)
     nodes[2].launch()
     with nodes[0].client() as c:

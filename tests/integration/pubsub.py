@@ -569,7 +569,7 @@ def a_node_that_is_silent_delays_the_count_and_no_more():
         subscribed(c, "a")
     with asked.client() as c:
         equal(c("PUBSUB", "NUMSUB", "a"), [b"a", 3])
-        os.kill(stopped.pid, signal.SIGSTOP)
+        stopped.pause()
         try:
             wait_for("it doesn't count", lambda: c("PUBSUB", "NUMSUB", "a") == [b"a", 2])
         finally:
@@ -689,7 +689,7 @@ def a_node_that_stands_still_costs_no_memory():
     publisher = second.client()
     listener = leader.client()
     subscribed(listener, "c")
-    os.kill(stopped.pid, signal.SIGSTOP)
+    stopped.pause()
     try:
         before_kb = second.memory_kb()
         text = b"x" * 1_000_000

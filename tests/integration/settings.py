@@ -295,7 +295,7 @@ def a_node_that_stands_still_holds_nobody_up_for_long():
     nodes = cluster(3)
     stopped = others(nodes, leader_of(nodes))[0]
     rest = others(nodes, stopped)
-    os.kill(stopped.pid, signal.SIGSTOP)
+    stopped.pause()
     try:
         with rest[0].client() as c:
             equal(c("CONFIG", "SET", "maxmemory-samples", 7), "OK")
@@ -339,7 +339,7 @@ def a_pause_of_writes_holds_nothing_up():
 def a_node_that_ends_answers_who_waits():
     nodes = cluster(3, shutdown_timeout=1000)
     stopped, asked = others(nodes, leader_of(nodes))
-    os.kill(stopped.pid, signal.SIGSTOP)
+    stopped.pause()
     try:
         with asked.client() as c:
             c.send("CONFIG", "SET", "maxmemory-samples", 8)

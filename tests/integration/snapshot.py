@@ -103,7 +103,7 @@ def a_node_whose_state_is_being_read():
         equal(c("SAVE"), "OK")
         replica.send("SYNC")
         wait_for("the snapshot begins", lambda: b"$" in replica.socket.recv(16))
-        os.kill(away.pid, signal.SIGSTOP)
+        away.pause()
         try:
             fill(leader, "b", 45)
         finally:

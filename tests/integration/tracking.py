@@ -283,7 +283,7 @@ def a_follower_that_waits_for_a_snapshot_holds_up_no_writes():
     with leader.client() as c, behind.client() as writer:
         c("SET", "n", 0)
         cache = Cache(behind)
-        os.kill(behind.pid, signal.SIGSTOP)
+        behind.pause()
         try:
             for i in range(70):
                 c("SET", f"large:{i % 40}", random.randbytes(1_000_000))

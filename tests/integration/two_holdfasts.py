@@ -81,7 +81,7 @@ def during_the_switch(name: str, words: tuple) -> None:
     source = others(nodes, leader)[0]
     replica = follow(source, Server())
     with source.client() as user, source.client() as admin:
-        os.kill(leader.pid, signal.SIGSTOP)
+        leader.pause()
         for client, request in ((user, words), (admin, ("FAILOVER",))):
             client.send(*request)
             time.sleep(0.05)
