@@ -11,7 +11,7 @@ import subprocess
 import time
 
 from backups import ARCHIVE, archived, moment, run, take
-from harness import BINARY, ROOT, Server, clean_environment, equal, long, main, temp_dir, test, wait_for
+from harness import BINARY, PATIENCE, ROOT, Server, clean_environment, equal, long, main, temp_dir, test, wait_for
 from redis_servers import content, fill
 
 
@@ -215,7 +215,7 @@ def a_failed_restore_leaves_the_directory_usable():
     succeeds(tool(*words), stream)
     equal(list(data.glob("restoring*")), [])
     again = tool(*words)
-    again.wait(10)  # without any input
+    again.wait(10 * PATIENCE)  # without any input
     fails(again, "name a new one")
     equal(Server(data).client()("DBSIZE"), 10)
 

@@ -8,6 +8,7 @@ import time
 import timeit
 
 from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for
+from loop_time import loop_clock
 from nodes import cluster, leader_of, others, raft
 
 LENGTH = 200_000
@@ -95,16 +96,17 @@ def a_pipeline_of_slow_commands_lets_others_in():
     with server.client(timeout=15 * PATIENCE) as busy, server.client() as c:
         fill(busy)
         commands = [read_for(busy, 0.01)] * scaled(300)
-        began = time.monotonic()
+        clock = loop_clock(server)
+        began = clock()
         pipeline = threading.Thread(target=lambda: busy.pipeline(commands))
         pipeline.start()
         worst = 0.0
         while pipeline.is_alive():
-            asked = time.monotonic()
+            asked = clock()
             c("GET", "k")
-            worst = max(worst, time.monotonic() - asked)
-        took = time.monotonic() - began
-        assert worst < took / 4, f"a GET waited for {worst:.2f} s of {took:.2f} s"
+            worst = max(worst, clock() - asked)
+        took = clock() - began
+        assert worst < took / 4, f"a GET waited for {worst:.2f} s of {took:.2f} s of CPU time"
 
 
 if __name__ == "__main__":

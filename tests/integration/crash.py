@@ -15,6 +15,7 @@ from harness import IS_REDIS, Server, equal, long, main, scaled, temp_dir, test
 CONNECTIONS = 4
 WITNESS_DB = 15
 LONG_MS = 3_600_000
+LEAST_ANSWERS = 50  # for each start, on average
 
 
 class Witness:
@@ -121,7 +122,9 @@ class Rounds:
             connection.open(self.server.port)
         goal = self.answered() + self.random.randrange(800)
         deadline = time.monotonic() + self.random.random() * 0.4
-        run_load(self.connections, lambda: time.monotonic() > deadline or self.answered() >= goal)
+        # On a busy machine the load goes on after the deadline, until the rounds so far have tested enough.
+        least = LEAST_ANSWERS * (self.number + 1)
+        run_load(self.connections, lambda: self.answered() >= goal or (time.monotonic() > deadline and self.answered() > least))
         self.end_server()
         crashed_ms = now_ms()
         for connection in self.connections:
@@ -215,7 +218,7 @@ class Rounds:
         return sum(c.answered for c in self.connections)
 
     def tested_enough(self) -> bool:
-        return self.answered() > 50 * self.number and self.in_doubt > self.number
+        return self.answered() > LEAST_ANSWERS * self.number and self.in_doubt > self.number
 
     def report(self) -> None:
         counts = f"{self.number} starts, {self.answered()} operations answered, {self.in_doubt} in doubt"

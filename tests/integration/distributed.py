@@ -12,6 +12,7 @@ from backups import ARCHIVE, archived, moment, recovered, restore, take
 from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, apart, are_apart, count_distributed, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
 from nodes import paused, spread_leaders
+from running_scripts import ENDLESS, begin_script
 
 HOUR = 3_600_000
 MOVE = "redis.call('decrby', KEYS[1], ARGV[1]) return redis.call('incrby', KEYS[2], ARGV[1])"
@@ -380,7 +381,7 @@ def all_or_nothing(rounds: int) -> None:
                 victim.kill()
                 victim.start()
             elif fault == "stop":
-                victim.process.send_signal(signal.SIGSTOP)
+                victim.pause()
                 time.sleep(random.uniform(0.1, 1.5))
                 victim.process.send_signal(signal.SIGCONT)
             spread_leaders(random.sample(nodes, 3))
@@ -495,8 +496,7 @@ def rights_are_asked_again_when_the_keys_are_latched():
     with nodes[0].client() as admin, nodes[1].client() as busy, nodes[1].client() as other:
         admin("ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all", "-flushall")
         local, distributed = (nodes[0].client(user="ann", password="pw") for _ in range(2))
-        busy.send("EVAL", "while true do end", 1, B)
-        assert busy.is_silent(0.2)
+        begin_script(nodes[1], busy, ENDLESS, B)
         local.send("SET", B, 1)
         distributed.send("MSET", B, 1, C, 1)
         assert distributed.is_silent(0.1)
@@ -512,8 +512,7 @@ def rights_are_asked_of_a_user_who_had_them_all():
     with nodes[0].client() as admin, nodes[1].client() as busy, nodes[1].client() as other:
         admin("ACL", "SETUSER", "ann", "on", ">pw", "~*", "&*", "+@all")
         ann = nodes[0].client(user="ann", password="pw")
-        busy.send("EVAL", "while true do end", 1, B)
-        assert busy.is_silent(0.2)
+        begin_script(nodes[1], busy, ENDLESS, B)
         ann.send("MSET", B, 1, C, 1)
         assert ann.is_silent(0.1)
         admin("ACL", "SETUSER", "ann", "resetkeys")

@@ -3,12 +3,14 @@
 
 import re
 import subprocess
+import time
 
 from harness import ROOT, Server, clean_environment, equal, main, test
 
 # Revisions and fencing tokens are other numbers each time; a time may have gone on a little.
 LEAST_REVISION = 10**12
 LEAST_TIME_MS = 1000
+TELL_TIME_LEFT = ("LOCKINFO", "SESSION INFO")
 
 # Whatever address an example has, it connects to the test's server, which asks for no password.
 CONNECT = """
@@ -28,15 +30,18 @@ def blocks(page, language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.M | re.S)
 
 
-def same(shown: str, answered: str, revisions: dict[int, int]) -> bool:
-    """Whether a line of a reply is the one that the page shows, but for numbers that can't be known."""
+def same(shown: str, answered: str, revisions: dict[int, int], passed_ms: float) -> bool:
+    """Whether a line of a reply is the one that the page shows, but for numbers that can't be known.
+
+    A time that is left may have run for `passed_ms`.
+    """
     if re.sub(r"\d+", "#", shown) != re.sub(r"\d+", "#", answered):
         return shown == answered
     for number, actual in zip(map(int, re.findall(r"\d+", shown)), map(int, re.findall(r"\d+", answered))):
         if number >= LEAST_REVISION:
             if actual < LEAST_REVISION or revisions.setdefault(number, actual) != actual:
                 return False
-        elif number != actual and not (number >= LEAST_TIME_MS and 0.9 * number < actual <= number + 1):
+        elif number != actual and not (number >= LEAST_TIME_MS and min(0.9 * number, number - passed_ms) < actual <= number + 1):
             return False
     return True
 
@@ -48,6 +53,7 @@ def consoles():
         server = Server()
         revisions = {}
         for block in blocks(page, "console"):
+            began = time.monotonic()
             for part in re.split(r"^> ", block, flags=re.M)[1:]:
                 command, *shown = part.rstrip("\n").split("\n")
                 redis_cli = ["redis-cli", "-p", str(server.port), "--no-raw"]
@@ -55,7 +61,8 @@ def consoles():
                 typed = re.sub(r"\d{13,}", lambda number: str(revisions.get(int(number[0]), number[0])), command)
                 result = subprocess.run(redis_cli, input=typed, capture_output=True, text=True, timeout=60)
                 answered = result.stdout.rstrip("\n").split("\n")
-                fits = len(shown) == len(answered) and all(same(a, b, revisions) for a, b in zip(shown, answered))
+                passed_ms = (time.monotonic() - began) * 1000 if command.startswith(TELL_TIME_LEFT) else 0
+                fits = len(shown) == len(answered) and all(same(a, b, revisions, passed_ms) for a, b in zip(shown, answered))
                 assert fits, f"{page.name}: {command}\nshown: {shown}\nanswered: {answered}"
                 sessions += 1
         equal(list(revisions.values()), sorted(revisions.values()), f"{page.name}: revisions rise")

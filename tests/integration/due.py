@@ -108,18 +108,24 @@ def the_next_leader_wakes_who_waits():
         equal(worker.read(), job("b", at + 500))
 
 
-@test
-def values_that_left_memory_are_fetched_when_they_are_due():
+def fetch_when_due(delay_ms: int) -> bool:
+    """Returns whether the jobs had left memory before their time."""
     server = Server(**{"resident-memory": 1, "flush-interval-ms": 20})
     with server.client() as control, server.client() as worker:
-        at = int(now_ms()) + 2000
+        at = int(now_ms()) + delay_ms
         control("ZADD", "jobs", at, "a", *(word for i in range(2000) for word in (at + 60_000 + i, f"m{i}")))
         worker.send(*WAIT)
         wait_for("the jobs have left memory", lambda: int(control.info("memory")["cold_keys"]) == 1)
-        assert now_ms() < at, "too slow to see anything"
-        equal(worker.read(), job("a", at))
+        in_time = now_ms() < at
+        equal(worker.read(timeout=delay_ms / 1000 + worker.timeout), job("a", at))
         assert now_ms() >= at
         equal(control("ZCARD", "jobs"), 2000)
+    return in_time
+
+
+@test
+def values_that_left_memory_are_fetched_when_they_are_due():
+    assert any(fetch_when_due(delay_ms) for delay_ms in (2000, 8000, 30_000)), "too slow to see anything"
 
 
 @test

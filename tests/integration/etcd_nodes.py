@@ -97,9 +97,12 @@ def a_node_that_is_cut_off_says_so():
         for each in others(nodes, alone):
             each.kill()
         equal(watch.error(), "no leader")
-    began = time.monotonic()
-    equal(impatient.error("kv/put", key="a"), "no leader")
-    assert time.monotonic() - began < 0.5
+    with alone.client() as c:
+        c("CONFIG", "SET", "cluster-retry-timeout", 60_000)
+        began = time.monotonic()
+        equal(impatient.error("kv/put", key="a"), "no leader")
+        assert time.monotonic() - began < 30, "it has waited for a leader"
+        c("CONFIG", "SET", "cluster-retry-timeout", 500)
     equal(etcd.error("kv/range", key="a"), "no leader")
     with etcd.stream("watch", create_request={"key": "a"}) as watch:
         equal(watch.error(), "leader changed", "at which clients try again")

@@ -12,7 +12,7 @@ import time
 from encrypted import certificates, context, flags
 from etcd_frames import PREFACE, grpc_call
 from etcd_json import etcd_of, etcd_server, prefix, revision
-from harness import SLOWNESS, equal, main, ports, refused_start, scaled, temp_dir, test, wait_for
+from harness import PATIENCE, SLOWNESS, equal, main, ports, refused_start, scaled, temp_dir, test, wait_for
 from web import get
 
 MB = 1 << 20
@@ -140,19 +140,20 @@ def a_slow_watch_takes_no_memory_and_misses_nothing():
 def a_lease_ends_its_keys_at_once_and_outlasts_a_restart():
     server = etcd_server()
     etcd = etcd_of(server)
-    lease = etcd("lease/grant", TTL=1)
-    equal(lease["TTL"], 2)
+    equal(etcd("lease/grant", TTL=1)["TTL"], 2)
+    ttl = 1 + PATIENCE  # it has to outlast the requests until it is kept alive
+    lease = etcd("lease/grant", TTL=ttl)
     for key in "cab":
         last = etcd.put(key, lease=lease["ID"])
     server.kill()
     etcd = etcd_of(server.start())
     known = etcd("lease/timetolive", ID=lease["ID"], keys=True)
-    equal((known["keys"], known["grantedTTL"]), (["a", "b", "c"], 2))
+    equal((known["keys"], known["grantedTTL"]), (["a", "b", "c"], ttl))
     with etcd.watch(**prefix(""), prev_kv=True) as watch:
         began = time.monotonic()
-        equal(etcd("lease/keepalive", ID=lease["ID"])["TTL"], 2)
+        equal(etcd("lease/keepalive", ID=lease["ID"])["TTL"], ttl)
         events = watch.read()["events"]
-        assert time.monotonic() - began >= 2
+        assert time.monotonic() - began >= ttl
     equal(brief(events), [("DELETE", key, last + 1) for key in "abc"])
     equal({event["prev_kv"]["lease"] for event in events} | {etcd.get("a", revision=last)["lease"]}, {lease["ID"]})
     equal(etcd("lease/timetolive", ID=lease["ID"])["TTL"], -1)

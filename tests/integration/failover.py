@@ -9,13 +9,13 @@ from harness import SLOWNESS, equal, main, test, wait_for
 from nodes import cluster, lead_all, paused
 from slots import key_of
 
-TIMEOUT_S = 2 * SLOWNESS
 
-
-def seconds_without_leader(**options):
-    leader, follower, _ = cluster(partitions=4, cores=2, cluster_election_timeout=1000 * TIMEOUT_S, **options)
+def seconds_without_leader(timeout_s: int, **options):
+    # Only the followers' timeout counts. The founder would sit its own out before the others could join.
+    timeouts = ({"cluster_election_timeout": 1000 * seconds} for seconds in (2 * SLOWNESS, timeout_s, timeout_s))
+    leader, follower, _ = cluster(partitions=4, cores=2, own=lambda: next(timeouts), **options)
     lead_all(leader, 4)
-    time.sleep(TIMEOUT_S * 1.25)  # a node gives no vote for a timeout after its start
+    time.sleep(timeout_s * 1.25)  # a node gives no vote for a timeout after its start
     writes = [("SET", key_of(partition, 4), 1) for partition in range(4)]
     with follower.client() as c:
         token = c("LOCK", "lock", "first", 600_000)
@@ -29,14 +29,17 @@ def seconds_without_leader(**options):
 
 @test
 def a_killed_leader_is_replaced_at_once():
-    took = seconds_without_leader()
-    assert took < TIMEOUT_S * 0.75, took
+    # Far longer than a busy machine needs for an election. Not a minute, since the test has to sit it out first.
+    timeout_s = max(6, 2 * SLOWNESS)
+    took = seconds_without_leader(timeout_s)
+    assert took < timeout_s * 0.75, took
 
 
 @test
 def but_not_while_it_may_have_a_lease_for_reads():
-    took = seconds_without_leader(reads="lease")
-    assert took > TIMEOUT_S * 0.75, took
+    timeout_s = 2 * SLOWNESS
+    took = seconds_without_leader(timeout_s, reads="lease")
+    assert took > timeout_s * 0.75, took
 
 
 @test

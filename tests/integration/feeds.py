@@ -9,7 +9,7 @@ import threading
 import time
 
 from backups import recovered
-from harness import Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, Server, equal, long, main, scaled, test, wait_for
 from history_model import Past, changes_after, keys_at, names_in_two_partitions
 from nodes import cluster, lead_all, node, raft, voters
 from resp import Push, ReplyError
@@ -276,7 +276,7 @@ def a_client_that_waits_for_changes_or_copies_is_told_what_to_drop_from_its_cach
                 c.send(*words)
                 wait_for("it waits", lambda words=words: f"cmd={words[0]}".encode() in writer("CLIENT", "LIST"))
                 writer("SET", "k", 1)
-                equal(c.read(5), Push([b"invalidate", [b"k"]]))
+                equal(c.read(5 * PATIENCE), Push([b"invalidate", [b"k"]]))
 
 
 @test
@@ -510,7 +510,7 @@ def a_node_installs_a_snapshot_while_its_past_is_read():
         try:
             wait_for("they read", lambda: counts)
             installed = away.log_text().count("its state is the snapshot")
-            away.process.send_signal(signal.SIGSTOP)
+            away.pause()
             for _ in range(30):
                 c("MSET", a, "x" * (1 << 20), b, "x" * (1 << 20))
             equal([c("SET", "config:last", 1), c("SAVE")], ["OK", "OK"])

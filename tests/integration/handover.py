@@ -14,6 +14,7 @@ import time
 from harness import SLOWNESS, Server, equal, long, main, scaled, test, wait_for
 from nodes import cluster, hand_over, leader_of, node_id, others, paused, raft, spread_leaders
 from resp import Client, Closed
+from running_scripts import ENDLESS, begin_script
 from slots import key_of
 
 
@@ -128,8 +129,7 @@ def a_former_leader_may_answer_late():
     spread_leaders(nodes)
     first, second = key_of(0, 2), key_of(1, 2)
     with nodes[1].client() as spinner, nodes[1].client() as admin, nodes[2].client() as c:
-        spinner.send("EVAL", "while true do end", 1, second)
-        assert spinner.is_silent(0.2)
+        begin_script(nodes[1], spinner, ENDLESS, second)
         c.send("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', ARGV[1])", 1, first, second)
         assert c.is_silent(0.2)
         wait_for("it is taken", lambda: admin.ask("CLUSTER", "TRANSFER", 0, node_id(nodes[2])) == "OK")

@@ -11,6 +11,7 @@ from harness import Server, equal, long, main, scaled, test, wait_for
 from history_model import Past, changes_after, keys_at, names_in_two_partitions
 from nodes import cluster, lead_all, paused
 from resp import ReplyError
+from running_scripts import WHILE_HELD, holding
 from shapes import settled
 
 HOUR = 3_600_000
@@ -87,9 +88,9 @@ def a_busy_script_keeps_its_revision_while_others_are_refused():
     with server.client() as c, server.client() as other:
         c("HISTORY", "KEEP", "config:", HOUR)
         before = c("REVISION", "config:")
-        slow = "for i = 1, 60000000 do end"
-        c.send("EVAL", f"redis.call('SET', KEYS[1], 1) {slow} redis.call('SET', KEYS[2], 1)", 2, a, b)
-        wait_for("it is busy", lambda: str(other.ask("MGET", a, b)).startswith("BUSY "))
+        with holding(server):
+            c.send("EVAL", f"redis.call('SET', KEYS[1], 1) {WHILE_HELD} redis.call('SET', KEYS[2], 1)", 2, a, b)
+            wait_for("it is busy", lambda: str(other.ask("MGET", a, b)).startswith("BUSY "))
         c.read()
         cursor, changes = c("CHANGES", "config:", "AFTER", before)
         equal([change[3] for change in changes], [cursor, cursor])

@@ -8,7 +8,7 @@ import threading
 import time
 
 from backups import restore, take
-from harness import Server, equal, main, test, wait_for
+from harness import PATIENCE, Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, leader_of, others, paused
 from redis_servers import Redis
 from resp import Client, Push, ReplyError, encode
@@ -23,7 +23,7 @@ def cache_of(server: Server, **options) -> Client:
 
 def first_taken_over(*clients):
     """One of four partitions that the node of one of the clients leads, and that client."""
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + 20 * PATIENCE
     while True:  # without pauses: only one may be taken
         for client in clients:
             info = client.info("raft")
@@ -250,7 +250,7 @@ def a_read_that_waits_holds_up_no_messages():
         c.send("XREAD", "BLOCK", 0, "STREAMS", "x", 0)
         wait_for("it waits", lambda: disk.info("clients")["blocked_clients"] == "1")
         disk("SET", "k", 1)
-        equal(c.read(5), Push([b"invalidate", [b"k"]]))
+        equal(c.read(5 * PATIENCE), Push([b"invalidate", [b"k"]]))
 
 
 @test

@@ -512,8 +512,8 @@ def output_buffer_soft_limit():
         slow = server.client()
         slow.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         slow("CLIENT", "SETNAME", "slow")
-        slow.send_raw(encode("GET", "big") * 20)
         started = time.monotonic()
+        slow.send_raw(encode("GET", "big") * 20)
         wait_for("closed behind the soft limit's time", lambda: b"name=slow" not in c("CLIENT", "LIST"))
         assert time.monotonic() - started > 0.9, "closed before the soft limit's time"
         slow.close()
@@ -645,8 +645,8 @@ def maxclients():
 def idle_timeout():
     server = Server(timeout=1)
     idle, busy, blocked = server.client(), server.client(), server.client()
-    idle("PING")
     started = time.monotonic()
+    idle("PING")
     if not IS_REDIS:
         # Who waits for a lock isn't idle.
         busy("LOCK", "name", "other", 60_000)
@@ -699,8 +699,8 @@ def client_pause():
         equal(admin("CLIENT", "UNPAUSE"), "OK")
         equal(writer.read(), 2)
 
-        equal(admin("CLIENT", "PAUSE", 300), "OK")
         started = time.monotonic()
+        equal(admin("CLIENT", "PAUSE", 300), "OK")
         reader.send("GET", "k")
         equal(reader.read(), b"2")
         assert time.monotonic() - started > 0.2, "a paused client was served"

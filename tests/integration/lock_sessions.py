@@ -8,6 +8,7 @@ import time
 from harness import PATIENCE, Client, Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, leader_of, paused, spread_leaders
 from resp import ReplyError
+from running_scripts import ENDLESS, begin_script
 from slots import key_of
 
 MINUTE_MS = 60_000
@@ -421,8 +422,7 @@ def a_transaction_that_hears_nothing_of_the_session_is_taken_back():
     with server.client() as c, server.client() as script:
         c("SESSION", "OPEN", session, MINUTE_MS)
         c("LOCK", lock, "me", "SESSION", session)
-        script.send("EVAL", "while true do end", 1, session)
-        assert script.is_silent(0.1)
+        begin_script(server, script, ENDLESS, session)
         count, renew = ("INCR", f"{{{lock}}}n"), ("LOCK", lock, "me", 10 * MINUTE_MS)
         guarded = "redis.pcall('LOCK', KEYS[1], 'me', 600000) return redis.call('INCR', KEYS[2])"
         for commands in (

@@ -265,12 +265,12 @@ def a_waiter_that_disconnects_is_passed_over():
 def a_disconnected_owner_keeps_its_lease():
     server = Server()
     with server.client() as c:
+        started = time.monotonic()
         with server.client() as owner:
             owner("LOCK", "name", "owner", 700)
-        started = time.monotonic()
         with server.client() as waiter:
             assert isinstance(waiter("LOCK", "name", "me", MINUTE_MS, "WAIT", MINUTE_MS), int)
-        assert time.monotonic() - started > 0.4, "the lease ended with the connection"
+        assert time.monotonic() - started > 0.69, "the lease ended with the connection"
         equal(info(c, "name")[b"owner"], b"me")
 
 
@@ -278,15 +278,15 @@ def a_disconnected_owner_keeps_its_lease():
 def an_expired_lease_goes_to_the_next_in_line():
     server = Server()
     with server.client() as c:
-        previous = c("LOCK", "name", "holder", 200)
-        started = time.monotonic()
+        previous = c("LOCK", "name", "holder", MINUTE_MS)
         waiters = []
         for i in range(3):
             waiter = server.client()
             waiter.send("LOCK", "name", f"waiter{i}", 200, "WAIT", MINUTE_MS)
             waiters.append(waiter)
-            # The first lease may end meanwhile; that all are in line is what counts.
-            wait_for("it waits or has it", lambda i=i: info(c, "name") and c.info("clients") and True)
+            wait_for_waiters(c, "name", i + 1)
+        started = time.monotonic()
+        c("EXTEND", "name", 200, "OWNER", "holder")
         got = []
         for waiter in waiters:
             token = waiter.read()
@@ -417,31 +417,32 @@ def watch_sees_a_lock_change():
 @test
 def P33_a_lease_starts_again_at_its_full_length():
     server = Server(flush_interval_ms=3_600_000)
-    lease = 1500 * SLOWNESS
+    lease = 5 * MINUTE_MS
     with server.client() as c:
         token = c("LOCK", "name", "me", lease)
         # Shorter is not what was granted.
-        longer = c("LOCK", "longer", "me", 1000)
-        equal(c("LOCK", "longer", "me", MINUTE_MS), longer)
-        wait_for("a third of it is over", lambda: c("PTTL", "name") < lease * 2 / 3)
+        longer = c("LOCK", "longer", "me", MINUTE_MS)
+        equal(c("LOCK", "longer", "me", 2 * lease), longer)
     for end in (server.kill, server.terminate):
+        with server.client() as c:
+            wait_for("a part of it is over", lambda: c("PTTL", "name") < lease - 1000 * SLOWNESS)
+            brief = c("LOCK", "brief", "me", 1500 * SLOWNESS)
         end()
+        started = time.monotonic()
         server.start()
-        ready = time.monotonic()
         with server.client() as c:
             found = info(c, "name")
-            passed = (time.monotonic() - ready) * 1000
+            passed = (time.monotonic() - started) * 1000
             equal((found[b"owner"], found[b"token"]), (b"me", token))
-            # Ready is noticed a little later than the lease begins anew.
-            low = lease - passed - 1000 * SLOWNESS
-            assert low < found[b"remaining-ms"] <= lease, f"{found[b'remaining-ms']} ms are left of {lease}"
+            assert lease - passed - 1 < found[b"remaining-ms"] <= lease, f"{found[b'remaining-ms']} ms are left of {lease}"
             equal(c("LOCK", "name", "other", 1000), None)
             equal(c("LOCK", "name", "me", 1), token, "the owner finds its grant")
             equal(info(c, "longer")[b"token"], longer)
-            assert info(c, "longer")[b"remaining-ms"] > MINUTE_MS / 2
+            assert info(c, "longer")[b"remaining-ms"] > lease
     with server.client() as c:
-        following = c("LOCK", "name", "other", MINUTE_MS, "WAIT", MINUTE_MS)
-        assert following > token, "P32: a token went back"
+        # A lease that has started again ends, too.
+        following = c("LOCK", "brief", "other", MINUTE_MS, "WAIT", MINUTE_MS)
+        assert following > brief, "P32: a token went back"
 
 
 @test

@@ -8,7 +8,8 @@ import threading
 import time
 
 from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for, working
-from nodes import cluster, hand_over, leader_of, others
+from loop_time import loop_clock
+from nodes import cluster, hand_over, leader_of, others, raft
 from resp import Client
 from slots import key_of
 
@@ -429,18 +430,25 @@ def a_node_that_leads_no_more_ends_what_it_was_making():
         for first in range(0, 300_000, 20_000):
             c("SADD", "s", *range(first, first + 20_000))
         payload = c("DUMP", "s")
-        began = time.monotonic()
+        successor = others(nodes, leader)[0]
+        clock, successor_clock = loop_clock(leader), loop_clock(successor)
+        began = clock()
         busy("RESTORE", "copy", 0, payload)
-        whole = time.monotonic() - began
+        whole = clock() - began
+        applied = int(raft(leader)["applied"])
+        wait_for("the next leader has the copy", lambda: int(raft(successor)["applied"]) >= applied)
+        began = clock()
         busy.send("RESTORE", "copy", 0, payload, "REPLACE")
-        time.sleep(whole / 8)
-        hand_over(c, others(nodes, leader)[0])
+        while clock() - began < whole / 8 and not busy.has_reply():
+            time.sleep(0.001)
+        hand_over(c, successor)
         # The next leader begins from the start.
-        longest, end = 0, time.monotonic() + whole / 2
-        while (now := time.monotonic()) < end:
+        longest, end = 0, successor_clock() + whole / 2
+        while successor_clock() < end and not busy.has_reply():
+            asked = clock()
             c("PING")
-            longest = max(longest, time.monotonic() - now)
-        assert longest < whole / 3, f"{longest:.3f} s, where it takes {whole:.3f} s"
+            longest = max(longest, clock() - asked)
+        assert longest < whole / 3, f"{longest:.3f} s of CPU time, where it takes {whole:.3f} s"
         equal(busy.read(), "OK")
         c("FLUSHALL")  # so that the stores needn't have it at the end
 

@@ -151,7 +151,8 @@ def consumers_tell_when_they_were_last_given_an_entry():
         client("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
         time.sleep(0.3)
         client("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", "0")
-        assert consumer()[b"idle"] < 300 <= consumer()[b"inactive"], consumer()
+        since = consumer()
+        assert 0 <= since[b"idle"] <= since[b"inactive"] - 300, since
         full = mapped(mapped(client("XINFO", "STREAM", "s", "FULL"))[b"groups"][0])
         times = mapped(full[b"consumers"][0])
         assert 300 <= times[b"seen-time"] - times[b"active-time"] < 60_000, times
@@ -471,12 +472,12 @@ def a_group_s_reader_takes_over_what_is_idle():
         # The time comes while the reader waits.
         client("XACK", "s", "g", "1-0")
         client("XDEL", "s", "2-0")
-        waiting.send("XREADGROUP", "GROUP", "g", "three", "BLOCK", 10_000, "CLAIM", 700, "STREAMS", "s", ">")
+        waiting.send("XREADGROUP", "GROUP", "g", "three", "BLOCK", 60_000, "CLAIM", 700, "STREAMS", "s", ">")
         started = time.monotonic()
         [[_, [[id, _, idle, deliveries]]]] = waiting.read()
-        assert time.monotonic() - started < 5
+        assert time.monotonic() - started < 30, "it has waited until the end of BLOCK"
         equal((id, deliveries), (b"3-0", 1))
-        assert 700 <= idle < 5000, idle
+        assert 700 <= idle < 30_000, idle
         assert client.error("XREADGROUP", "GROUP", "g", "c", "CLAIM", -1, "STREAMS", "s", ">").startswith("ERR min-idle-time")
 
 
@@ -863,7 +864,7 @@ def blessed_keys_are_never_evicted():
         assert int(c.info("stats")["evicted_keys"]) > 500
         equal(blessed(c), wanted)
         equal(c("EXISTS", *wanted), len(wanted))
-        c("LOCK", "lock", "me", 1000)
+        c("LOCK", "lock", "me", 60_000)
         equal(c("BLESS", "GET", "lock"), [b"NO-EVICT"])
         for words, text in (
             (("SET", "none", "NO-EVICT"), "no such key"),

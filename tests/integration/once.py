@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOWNESS, Client, Server, equal, long, main, test, wait_for
 from nodes import cluster, hand_over, lead_all, leader_of, node, others, paused, raft, spread_leaders
+from running_scripts import ENDLESS, begin_script
 from slots import key_of, partition_of
 
 MISMATCH = "ONCEMISMATCH another command on these keys had this id: give each request one of its own"
@@ -345,12 +346,11 @@ def a_wait_in_vain_is_remembered():
             c("DEL", *keys)
 
 
-def unblock_beside_a_script(waiter: Client, admin: Client, script: Client) -> None:
+def unblock_beside_a_script(leader: Server, waiter: Client, admin: Client, script: Client) -> None:
     number = waiter("CLIENT", "ID")
     waiter.send("ONCE", "a", "BLPOP", "list", 0)
     wait_for("it waits", lambda: admin.info("clients")["blocked_clients"] == "1")
-    script.send("EVAL", "while true do end", 1, "other")
-    assert script.is_silent(0.1)
+    begin_script(leader, script, ENDLESS, "other")
     equal(admin("CLIENT", "UNBLOCK", number), 1)
 
 
@@ -358,7 +358,7 @@ def unblock_beside_a_script(waiter: Client, admin: Client, script: Client) -> No
 def one_that_is_unblocked_beside_a_script_is_remembered():
     server = Server(partitions=1)
     with server.client() as c, server.client() as d, server.client() as script:
-        unblock_beside_a_script(c, d, script)
+        unblock_beside_a_script(server, c, d, script)
         wait_for("it can be ended", lambda: d.ask("SCRIPT", "KILL") == "OK")
         equal(c.read(), None)
         d("RPUSH", "list", "element")
@@ -370,7 +370,7 @@ def one_that_is_unblocked_beside_a_script_doesnt_wait_at_the_next_leader():
     nodes = cluster(partitions=1)
     lead_all(nodes[0], 1)
     with nodes[0].client() as c, nodes[0].client() as d, nodes[0].client() as script:
-        unblock_beside_a_script(c, d, script)
+        unblock_beside_a_script(nodes[0], c, d, script)
         hand_over(d, nodes[1])
         wait_for("it runs there, and can be ended", lambda: raft(nodes[1])["role"] == "leader" and d.ask("SCRIPT", "KILL") == "OK")
         equal(c.read(), None)
@@ -429,8 +429,8 @@ def what_tells_of_commands():
             equal(tracker.read(), [b"invalidate", [b"n"]])
             tracker.send("PING")
             equal(tracker.read(), "PONG")
-        c("CLIENT", "PAUSE", 300, "WRITE")
         began = time.monotonic()
+        c("CLIENT", "PAUSE", 300, "WRITE")
         equal(reader("ONCE", "r", "GET", "n"), b"2")
         equal(c("ONCE", "c", "INCR", "n"), 3)
         assert time.monotonic() - began > 0.2

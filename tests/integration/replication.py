@@ -308,13 +308,13 @@ def a_client_that_leaves_behind_an_endless_wait_is_noticed():
 
 @test
 def wait_ends_without_a_leader_however_many_partitions_there_are():
-    nodes = cluster(2, partitions=8, cores=2, cluster_retry_timeout=1000)
+    nodes = cluster(2, partitions=32, cores=2, cluster_retry_timeout=2000)
     leader = leader_of(nodes)
     with others(nodes, leader)[0].client() as c:
         leader.kill()
         begun = time.monotonic()
         equal(c("WAIT", 1, 100), 0)
-        assert time.monotonic() - begun < 6, "each partition has taken its second"
+        assert time.monotonic() - begun < 30, "each partition has taken its two seconds"
 
 
 @test

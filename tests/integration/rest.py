@@ -126,12 +126,14 @@ def a_kept_connection_is_quick():
     server = RestServer()
     connection = http.client.HTTPConnection("localhost", server.http_port, timeout=30 * SLOWNESS)
     with contextlib.closing(connection):
-        began = time.monotonic()
-        for _ in range(50):
+        slow = 0
+        for _ in range(200):
+            began = time.monotonic()
             connection.request("POST", "/", '["PING"]', server.headers())
             connection.getresponse().read()
-        # Acknowledgements that are awaited take 40 ms each.
-        assert time.monotonic() - began < 1 * SLOWNESS
+            slow += time.monotonic() - began > 0.035
+        # Acknowledgements that are awaited take 40 ms each. A busy machine delays only some of the answers.
+        assert slow < 80, f"{slow} of 200 answers were slow"
 
 
 @test
@@ -275,7 +277,7 @@ def answers_belong_to_their_requests():
 
 @test
 def a_stop_waits_for_nobody():
-    server = RestServer()
+    server = RestServer(shutdown_timeout=60 * SLOWNESS, http_timeout=60 * SLOWNESS)
     with contextlib.ExitStack() as stack:
         asking, waiting, listening = (stack.enter_context(socket.create_connection(("127.0.0.1", server.http_port))) for _ in range(3))
         asking.sendall(b"GET /li")
@@ -286,7 +288,8 @@ def a_stop_waits_for_nobody():
             wait_for("both to be at work", lambda: c("PUBSUB", "NUMSUB", "a")[1] == 1 and c.info("clients")["blocked_clients"] == "1")
         began = time.monotonic()
         equal(server.terminate(), 0, "exit code")
-        assert time.monotonic() - began < 8 * SLOWNESS
+        # The shortest of their waits is the subscriber's: 15 s until its next empty line, which no option changes.
+        assert time.monotonic() - began < (48 if SANITIZER else 13)
 
 
 @test

@@ -10,7 +10,9 @@ import threading
 import time
 
 from harness import PATIENCE, SLOWNESS, ReplyError, Server, equal, long, main, scaled, test, wait_for
+from loop_time import loop_clock
 from nodes import cluster, leader_of, others
+from running_scripts import ENDLESS, WHILE_HELD, begin_script, holding
 from slots import key_of
 
 NOSCRIPT = "NOSCRIPT No matching script. Please use EVAL."
@@ -72,8 +74,8 @@ def a_lock_of_redis_py():
                     equal(c("EVALSHA", sha(script), 1, name, "another", 1000, "0"), 0)
             equal(c("EVALSHA", sha(EXTEND), 1, name, "token", 30_000, "0"), 1)
             assert 80_000 < c("PTTL", name) <= 90_000
-            equal(c("EVALSHA", sha(EXTEND), 1, name, "token", 10_000, "1"), 1)
-            assert 9_000 < c("PTTL", name) <= 10_000
+            equal(c("EVALSHA", sha(EXTEND), 1, name, "token", 600_000, "1"), 1)
+            assert 570_000 < c("PTTL", name) <= 600_000
             equal(c("EVALSHA", sha(RELEASE), 1, name, "token"), 1)
             equal(c("EVALSHA", sha(RELEASE), 1, name, "token"), 0)
             equal(c("EXISTS", name), 0)
@@ -306,22 +308,22 @@ def a_limit_of_memory_that_is_too_large():
 @test
 def many_different_scripts():
     """What they take compiled is bounded, and doesn't slow down what comes after them."""
-    with Server(lua_memory_limit="8mb").client() as c:
+    server = Server(lua_memory_limit="8mb")
+    clock = loop_clock(server)
+    with server.client() as c:
         loaded = "return 'loaded'"
         c("SCRIPT", "LOAD", loaded)
 
-        def median():
-            times = []
-            for _ in range(101):
-                begin = time.perf_counter()
+        def seconds_each():
+            begin = clock()
+            for _ in range(200):
                 equal(c("EVAL", "return 1", 0), 1)
-                times.append(time.perf_counter() - begin)
-            return sorted(times)[50]
+            return (clock() - begin) / 200
 
-        before = median()
+        before = seconds_each()
         for i in range(scaled(20_000)):
             equal(c("EVAL", f"local t = {{{i}, 'a', 'b'}} return t[1] {' ' * 200}", 0), i)
-        after = median()
+        after = seconds_each()
         assert after < 10 * before + 0.001, (before, after)
         info = c.info("memory")
         assert int(info["used_memory_lua"]) < 4 << 20, info
@@ -331,19 +333,21 @@ def many_different_scripts():
 @test
 def similar_long_values():
     """They differ where Lua 5.1 doesn't look when it hashes them."""
-    with Server().client() as c:
+    server = Server()
+    clock = loop_clock(server)
+    with server.client() as c:
         count = scaled(4_000)
         for i in range(0, count, 500):
             c("RPUSH", "similar", *(b"x" * 4090 + b"%05d" % j + b"x" for j in range(i, i + 500)))
             c("RPUSH", "others", *(b"%05d" % j * 820 for j in range(i, i + 500)))
 
         def seconds(key):
-            begin = time.perf_counter()
+            begin = clock()
             equal(c("EVAL", "return #redis.call('lrange', KEYS[1], 0, -1)", 1, key), c("LLEN", key))
-            return time.perf_counter() - begin
+            return clock() - begin
 
-        others = max(seconds("others") for _ in range(2))
-        similar = min(seconds("similar") for _ in range(2))
+        others = seconds("others")
+        similar = seconds("similar")
         assert similar < 10 * others + 0.05, (similar, others)
 
 
@@ -568,8 +572,7 @@ def a_killed_script_does_not_answer_as_if_it_had_run():
     first, second = key_of(0, 2), key_of(1, 2)
     with server.client() as endless, server.client() as c, server.client() as d:
         d("CONFIG", "SET", "busy-reply-threshold", 60_000)
-        endless.send("EVAL", "while true do end", 1, second)
-        assert endless.is_silent(0.2)
+        begin_script(server, endless, ENDLESS, second)
         c.send("EVAL", "redis.pcall('set', ARGV[1], 1) return 'done'", 1, first, second)
         assert c.is_silent(0.2)
         equal(d("SCRIPT", "KILL"), "OK")
@@ -600,19 +603,31 @@ def who_has_written_is_not_killed():
 @test
 def time_stands_still_for_a_script():
     """A key that it has seen stays, whoever else looks at it after its time."""
-    twice = "local a = redis.call('get', KEYS[1]) while os.clock() < tonumber(ARGV[1]) do end return {a, redis.call('get', KEYS[1])}"
-    for threshold in (5000, 200):
+    twice = f"local a = redis.call('get', KEYS[1]) {WHILE_HELD} return {{a, redis.call('get', KEYS[1])}}"
+
+    def has_seen_it(threshold: int, life_ms: int) -> bool:
+        """False when the script began after the key's time."""
         server = Server(busy_reply_threshold=threshold, cores=1, partitions=2)
         key, twin = key_of(0, 2), key_of(1, 2)
         with server.client() as c, server.client() as d:
-            now = float(d("EVAL", "return tostring(os.clock())", 0))
-            d("SET", key, "v", "PX", 300)
-            c.send("EVAL", twice, 1, key, now + 1.2 * SLOWNESS)
-            d("SET", twin, "v", "PX", 300)
-            wait_for("the time of both is up", lambda: d("GET", twin) is None)
-            equal(d("WATCH", key), "OK")
-            equal(c.read(), [b"v", b"v"])
+            with holding(server):
+                d("SET", key, "v", "PX", life_ms)
+                begin_script(server, c, twice, key)
+                d("SET", twin, "v", "PX", life_ms)
+                wait_for("the time of both is up", lambda: d("GET", twin) is None)
+                d.send("WATCH", key)
+                if threshold < life_ms:
+                    wait_for("it passes the busy script", d.has_reply)
+                else:
+                    assert d.is_silent(0.1), "it waits for the script"
+            equal(d.read(), "OK")
+            first, second = c.read()
+            equal(second, first)
             wait_for("the script's key goes, too", lambda: d("GET", key) is None)
+        return first == b"v"
+
+    for threshold in (60_000, 200):
+        assert any(has_seen_it(threshold, life_ms) for life_ms in (300, 3000, 30_000)), "the script never saw the key"
 
 
 @test
@@ -796,8 +811,7 @@ def others_wait_for_a_script_in_their_order():
     server = Server(cores=2, partitions=2)
     key = key_of(1, 2)
     with server.client() as c, server.client() as d, server.client() as e:
-        c.send("EVAL", "local t = os.clock() while os.clock() - t < 0.4 do end return redis.call('incr', KEYS[1])", 1, key)
-        time.sleep(0.1)
+        begin_script(server, c, "local t = os.clock() while os.clock() - t < 0.4 do end return redis.call('incr', KEYS[1])", key)
         for each in (d, e):
             each.send("MULTI")
             each.send("INCR", key)

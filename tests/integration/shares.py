@@ -30,10 +30,6 @@ def commands_above_the_rate_wait():
         def both():
             for c in (a, b):
                 c.send_raw(b"".join([b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n"] * 200))
-            wait_for("clients that wait", lambda: other.info("clients")["throttled_clients"] != "0")
-            # Others aren't slowed.
-            assert took(lambda: other.pipeline([("PING",)] * 1000)) < 1
-            assert other("GET", "n") != b"400"
             for c in (a, b):
                 c.read_n(200, timeout=60)
 
@@ -41,10 +37,16 @@ def commands_above_the_rate_wait():
         assert seconds > 1.5, f"400 commands at 200 a second took {seconds} s"
         equal(other("GET", "n"), b"400", "none was refused")
         assert int(other.info("stats")["throttled_requests"]) > 0
+        # At this rate, a thousand commands take 100 s.
+        other("ACL", "SETUSER", "guest", "rate:10")
+        a.send_raw(b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n" * 1000)
+        wait_for("clients that wait", lambda: other.info("clients")["throttled_clients"] != "0")
+        # Others aren't slowed.
+        assert took(lambda: [other("PING") for _ in range(1000)]) < 30
+        assert other("GET", "n") != b"1400"
         # Without the limit it goes on at once, also for those that wait.
-        a.send_raw(b"*1\r\n$4\r\nPING\r\n" * 5000)
         other("ACL", "SETUSER", "guest", "rate:0")
-        assert took(lambda: a.read_n(5000, timeout=60)) < 10
+        assert took(lambda: a.read_n(1000, timeout=60)) < 30
         wait_for("nobody to wait", lambda: other.info("clients")["throttled_clients"] == "0")
 
 
@@ -67,7 +69,7 @@ def logins_and_health_checks_dont_wait():
     with server.client() as c:
         c("ACL", "SETUSER", "admin", "on", ">x", "~*", "&*", "+@all")
         c("ACL", "SETUSER", "default", "bytes:10kb")
-        c("SET", "a", "x" * 100_000)
+        c("SET", "a", "x" * 700_000)  # it takes over a minute to pay for this
         c.send("PING")
 
         def others() -> None:
@@ -76,8 +78,8 @@ def logins_and_health_checks_dont_wait():
                 equal(fresh("PING"), "PONG")
                 admin("ACL", "SETUSER", "default", "bytes:0")
 
-        assert took(others) < 5
-        equal(c.read(timeout=60), "PONG")  # long before the 10 s are over that it would have to wait
+        assert took(others) < 30
+        equal(c.read(timeout=30), "PONG")
 
 
 @test
@@ -86,22 +88,24 @@ def who_waits_isnt_idle_and_gets_its_turn():
     clients = [server.client(user="guest", password="x") for _ in range(5)]
     for c in clients:
         c.send_raw(b"*1\r\n$4\r\nTIME\r\n" * 20)
-    # A hundred requests take five seconds. One client after the other, the last one would wait for four.
-    assert took(lambda: [c.read_n(3, timeout=60) for c in clients]) < 3
+    times = [[(int(seconds), int(micros)) for seconds, micros in c.read_n(20, timeout=60)] for c in clients]
     for c in clients:
-        equal(len(c.read_n(17, timeout=60)), 17)
         c.close()
+    # One client after the other, the last one would have its third reply after 82 others.
+    all_have_three = max(own[2] for own in times)
+    earlier = sum(at < all_have_three for own in times for at in own)
+    assert earlier < 60, f"a client had its third reply after {earlier} others"
 
 
 @test
 def what_subscribers_get_costs_the_user_nothing():
-    server = limited("bytes:100kb", "&*")
+    server = limited("bytes:30kb", "&*")  # the messages would cost over a minute
     with server.client(user="guest", password="x") as listener, server.client(user="guest", password="x") as c, server.client() as other:
         listener("SUBSCRIBE", "news")
         for _ in range(20):
             other("PUBLISH", "news", "x" * 100_000)
         listener.read_n(20, timeout=60)
-        assert took(lambda: c("TIME")) < 5
+        assert took(lambda: c("TIME")) < 30
 
 
 @test

@@ -13,6 +13,7 @@ from nodes import cluster, lead_all, leader_of, members, node, node_id, others, 
 from placed import placed, places
 from redis_servers import Redis, content, fill
 from resp import Client, Push, ReplyError
+from running_scripts import ENDLESS, begin_script
 from shapes import open_changes, ready, reshape, settled, shape
 from slots import key_of
 
@@ -540,8 +541,7 @@ def xread_from_the_ends_of_two_partitions_outlasts_a_split():
     readers = [follower.client() for _ in range(10)]
     with leader.client() as c, leader.client() as busy:
         for change, count in [("SPLIT", 3), ("MERGE", 2)] * 2:
-            busy.send("EVAL", "while true do end", 1, D)
-            assert busy.is_silent(0.1)
+            begin_script(leader, busy, ENDLESS, D)
             for reads in readers:
                 reads.send("XREAD", "BLOCK", 0, "STREAMS", A, D, "$", "$")
             wait_blocked([follower], len(readers))

@@ -10,6 +10,7 @@ import time
 
 import nodes
 from harness import SANITIZER, Client, Server, equal, main, scaled, test, wait_for
+from loop_time import loop_clock
 from resp import Closed, ReplyError
 
 WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -437,6 +438,7 @@ def a_group_gives_each_entry_to_one_consumer_and_loses_none():
 @test
 def claiming_and_trimming_take_no_longer_beside_many_pending_entries():
     server = Server()
+    clock = loop_clock(server)
     with server.client() as c:
         took = {}
         for key, entries in ("short", 100), ("long", 50_000):
@@ -446,18 +448,18 @@ def claiming_and_trimming_take_no_longer_beside_many_pending_entries():
             c("XGROUP", "CREATE", key, "g", 0)
             c("XREADGROUP", "GROUP", "g", "c", "STREAMS", key, ">")
             claim = ("XREADGROUP", "GROUP", "g", "d", "CLAIM", 3_600_000, "STREAMS", key, ">")
-            began = time.monotonic()
+            began = clock()
             for reply in c.pipeline([claim] * 200):
                 equal(reply, None)
-            took[key] = time.monotonic() - began
+            took[key] = clock() - began
         assert took["long"] < 5 * took["short"] + 0.05, took
         for key in took:
             adds = [("XADD", key, "MAXLEN", 10, "ACKED", "*", "f", "v")] * 200
             if SANITIZER:
                 c(*adds.pop())  # the first one walks the pending entries, which takes long there
-            began = time.monotonic()
+            began = clock()
             c.pipeline(adds)
-            took[key] = time.monotonic() - began
+            took[key] = clock() - began
         assert took["long"] < 5 * took["short"] + 0.1, took
         equal(c("XLEN", "long"), 50_200)
         for first in range(1, 50_001, 1000):

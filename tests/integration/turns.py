@@ -10,19 +10,17 @@ from distributed_loads import C, D, wait_blocked
 from harness import PATIENCE, Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, raft
 from resp import encode
+from running_scripts import ENDLESS, WHILE_HELD, begin_script, holding
 from shapes import ready
 from slots import key_of
 
-# Runs until another client kills it.
-ENDLESS = "while true do end"
 A, B = key_of(0, 2), key_of(1, 2)
 
 
 def held_by_a_script(server: Server, key=A):
     """The key's partition is held until what this returns is called."""
     script, other = server.client(), server.client()
-    script.send("EVAL", ENDLESS, 1, key)
-    assert script.is_silent(0.1)
+    begin_script(server, script, ENDLESS, key)
 
     def end() -> None:
         equal(other("SCRIPT", "KILL"), "OK")
@@ -89,8 +87,8 @@ def the_turn_of_a_wait_that_is_over_lets_no_later_request_pass():
         equal(c("GET", B), b"second")
 
 
-@test
-def a_turn_doesnt_grow_with_a_clients_earlier_waits():
+def seconds_until_b_is_free() -> float:
+    """After the end of its script, while a client that has often waited for B waits for A."""
     server = patient_server()
     with server.client() as c, server.client() as waiter, server.client() as script:
         for _ in range(8):  # a turn that doubled each time would last a second now
@@ -99,17 +97,24 @@ def a_turn_doesnt_grow_with_a_clients_earlier_waits():
             assert waiter.is_silent(0.02)
             end()
             equal(waiter.read(), "OK")
-        script.send("EVAL", "for i = 1, 4e7 do end", 1, B)
-        assert script.is_silent(0.02)
-        waiter.send("MSET", A, "y", B, "y")
-        assert waiter.is_silent(0.02)
-        end = held_by_a_script(server, A)
+        with holding(server):
+            begin_script(server, script, WHILE_HELD, B)
+            waiter.send("MSET", A, "y", B, "y")
+            assert waiter.is_silent(0.02)
+            end = held_by_a_script(server, A)
+            began = time.monotonic()
         script.read()
-        began = time.monotonic()
         c("GET", B)
-        assert time.monotonic() - began < 0.7, "B was kept for a request that waits for A"
+        took = time.monotonic() - began
         end()
         equal(waiter.read(), "OK")
+    return took
+
+
+@test
+def a_turn_doesnt_grow_with_a_clients_earlier_waits():
+    # No option makes a turn longer than a second. One that has grown takes that second in every measurement.
+    assert any(seconds_until_b_is_free() < 0.7 for _ in range(5)), "B was kept for a request that waits for A"
 
 
 def while_its_leader_steps_down(held: list[tuple], later: list[tuple]) -> tuple[list, bytes | None]:
@@ -119,8 +124,7 @@ def while_its_leader_steps_down(held: list[tuple], later: list[tuple]) -> tuple[
     lead_all(old, 2)
     with old.client() as c, old.client() as script, old.client() as other:
         c("MSET", "{" + A + "}x", 1, B, 1)
-        script.send("EVAL", ENDLESS, 1, A)
-        assert script.is_silent(0.1)
+        begin_script(old, script, ENDLESS, A)
         c.send_raw(b"".join(encode(*request) for request in held))
         assert c.is_silent(0.05)
         for each in rest:

@@ -5,6 +5,7 @@
 
 from distributed_loads import A, B, C, D, apart
 from harness import Client, Server, equal, main, test, wait_for
+from running_scripts import ENDLESS, begin_script
 
 # Requests at the node that leads A and D, with their replies when time is up.
 WAITS = {
@@ -86,8 +87,7 @@ def a_request_that_has_not_seen_its_keys_does_not_time_out():
     admin("CONFIG", "SET", "busy-reply-threshold", 60_000)
     with server.client() as script, server.client() as client:
         number = client("CLIENT", "ID")
-        script.send("EVAL", "while true do end", 1, A)
-        assert script.is_silent(0.3)
+        begin_script(server, script, ENDLESS, A)
         client.send("BLPOP", A, D, 0)
         assert client.is_silent(0.2)
         equal(admin("CLIENT", "UNBLOCK", number), 0)
