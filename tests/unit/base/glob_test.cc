@@ -1,8 +1,8 @@
 #include "base/glob.h"
 
-#include <chrono>
 #include <string>
 
+#include "base/processors.h"
 #include "base/rng.h"
 #include "glob_model.h"
 
@@ -124,7 +124,7 @@ TEST_CASE("glob: the same as the model on random patterns") {
 
 // A matcher that goes back to every star takes 2^n steps here.
 TEST_CASE("glob: many stars take bounded time") {
-  const auto start = std::chrono::steady_clock::now();
+  const int64_t start_ns = ThreadCpuNs();
   std::string pattern;
   for (int i = 0; i < 2000; ++i) pattern += "a*";
   pattern += "b";
@@ -145,8 +145,8 @@ TEST_CASE("glob: many stars take bounded time") {
   CHECK_FALSE(GlobMatch("*" + half + "?b", long_text));
   CHECK(GlobMatch("*" + half + "*" + half + "*", long_text));
 
-  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
-  CHECK(took.count() < 30.0);  // a fraction of a second; a sanitizer on a busy machine takes longer
+  const double seconds = static_cast<double>(ThreadCpuNs() - start_ns) / 1e9;
+  CHECK(seconds < 30.0);  // a fraction of a second; a sanitizer takes longer
 }
 
 }  // namespace

@@ -1,11 +1,11 @@
 #include "data/objects/list_object.h"
 
-#include <chrono>
 #include <iterator>
 #include <map>
 #include <string>
 #include <vector>
 
+#include "base/processors.h"
 #include "base/rng.h"
 
 #include <doctest/doctest.h>
@@ -141,9 +141,9 @@ TEST_CASE("a long list of large items loses them in front as quickly as a short 
     ListObject list;
     const std::string value(4200, 'v');
     for (int i = 0; i < items; ++i) list.Put(ListObject::EncodePosition(i), value, {});
-    const auto began = std::chrono::steady_clock::now();
+    const int64_t began_ns = ThreadCpuNs();
     for (int i = 0; i < 2000; ++i) REQUIRE(list.Delete(ListObject::EncodePosition(i)));
-    return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count();
+    return static_cast<double>(ThreadCpuNs() - began_ns) / 1e9;
   };
   // Thirty times as long when each takes time in proportion to the list.
   CHECK(seconds(40'000) < 10 * seconds(2000) + 0.005);

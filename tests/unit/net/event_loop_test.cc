@@ -174,12 +174,13 @@ TEST_CASE("missed repetitions are not made up for") {
   Timer timer(&loop);
   std::vector<int64_t> fired;
   timer.Start(1, 5, [&] {
+    if (fired.empty()) SpinMs(52);  // ten repetitions pass meanwhile
     fired.push_back(SystemClock()->MonotonicNs());
-    if (fired.size() == 1) SpinMs(52);  // ten repetitions pass meanwhile
   });
   REQUIRE(RunUntil(&loop, [&] { return fired.size() >= 4; }));
   // The second is late; the third and fourth are a whole period apart again (to the millisecond).
-  CHECK(fired[3] - fired[1] >= 8'000'000);
+  // From the end of the first: the thread may lose its processor before the second reads the clock.
+  CHECK(fired[3] - fired[0] >= 8'000'000);
 }
 
 TEST_CASE("a timer restarts and dies inside its own callback") {

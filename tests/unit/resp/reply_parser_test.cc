@@ -1,12 +1,12 @@
 #include "resp/reply_parser.h"
 
-#include <chrono>
 #include <cmath>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/processors.h"
 #include "base/rng.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
@@ -257,7 +257,7 @@ TEST_CASE("replies: the work is linear in the reply's size") {
   std::string stream = "*300000\r\n";
   for (int i = 0; i < 300'000; ++i) stream += ":1\r\n";
   std::string bulk = "$2000000\r\n" + std::string(2'000'000, 'x') + "\r\n";
-  const auto start = std::chrono::steady_clock::now();
+  const int64_t start_ns = ThreadCpuNs();
   for (const std::string* input : {&stream, &bulk}) {
     ReplyParser parser;
     for (size_t end = 1; end < input->size(); ++end) {
@@ -266,8 +266,8 @@ TEST_CASE("replies: the work is linear in the reply's size") {
     REQUIRE(parser.Next(*input) == ParseOutcome::kRequest);
     CHECK(parser.consumed() == input->size());
   }
-  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
-  CHECK(took.count() < 20);  // far below a second; a sanitizer takes longer
+  const double seconds = static_cast<double>(ThreadCpuNs() - start_ns) / 1e9;
+  CHECK(seconds < 20);  // far below a second; a sanitizer takes longer
 }
 
 }  // namespace

@@ -1,10 +1,10 @@
 #include "resp/request_parser.h"
 
-#include <chrono>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/processors.h"
 #include "base/rng.h"
 #include "feed.h"
 #include "request_model.h"
@@ -448,7 +448,7 @@ double SecondsInPieces(const std::string& request, size_t piece, size_t expected
   ParserLimits limits;
   limits.max_inline_bytes = request.size();
   RequestParser parser;
-  const auto start = std::chrono::steady_clock::now();
+  const int64_t start_ns = ThreadCpuNs();
   ParseOutcome outcome = ParseOutcome::kIncomplete;
   size_t calls = 0;
   for (size_t end = piece; outcome == ParseOutcome::kIncomplete; end += piece) {
@@ -456,7 +456,7 @@ double SecondsInPieces(const std::string& request, size_t piece, size_t expected
     outcome = parser.Next(std::string_view(now).substr(0, std::min(end, now.size())), limits);
     REQUIRE((end < request.size()) == (outcome == ParseOutcome::kIncomplete));
   }
-  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
+  const double seconds = static_cast<double>(ThreadCpuNs() - start_ns) / 1e9;
   REQUIRE(outcome == ParseOutcome::kRequest);
   REQUIRE(parser.consumed() == request.size());
   REQUIRE(parser.args().size() == expected_args);
@@ -465,7 +465,7 @@ double SecondsInPieces(const std::string& request, size_t piece, size_t expected
     REQUIRE(arg.data() >= last.data());
     REQUIRE(arg.data() + arg.size() <= last.data() + last.size());
   }
-  return took.count();
+  return seconds;
 }
 
 TEST_CASE("requests: the work is linear in the request's size") {

@@ -4,8 +4,9 @@
 
 #include <doctest/doctest.h>
 
-#include <chrono>
 #include <string>
+
+#include "base/processors.h"
 
 namespace holdfast::script {
 namespace {
@@ -126,11 +127,11 @@ TEST_CASE("long strings that are similar are as good as any") {
   Fixture f(uint64_t{256} << 20);
   // They differ where Lua's own hash doesn't look.
   const auto seconds = [&f](const std::string& tail) {
-    const auto begin = std::chrono::steady_clock::now();
+    const int64_t begin_ns = ThreadCpuNs();
     CHECK(f.Run("local a, b, t = string.rep('a', 4000), string.rep('b', 90), {} "
                 "for i = 1, 10000 do t[i] = a .. string.format('%06d', i) .. " +
                 tail + " end return #t") == ":10000\r\n");
-    return std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
+    return static_cast<double>(ThreadCpuNs() - begin_ns) / 1e9;
   };
   const double random = seconds("i");
   // A comparison of each with all before it takes some hundred times as long.
