@@ -67,6 +67,19 @@ KNOWN = (
     Known("^RESTORE", "-ERR invalid expire time", "OK", "Redis adds without looking at the overflow", ends=True),
 )  # fmt: skip
 
+# A hexadecimal number, or one with a blank in front.
+ODD_NUMBER = r"\(?(0x| \d)"
+# Where Holdfast answers as Redis 7.0 does, and a later Redis otherwise: Debian 13 has 8.0.
+KNOWN_AFTER_7_0 = (
+    Known("^XREAD(GROUP)? ", "-ERR Unbalanced XREAD list", "-ERR Unbalanced 'xread", "other words"),
+    Known("^[HSZ]?SCAN ", "", "-ERR invalid cursor", "an empty or negative cursor is refused there"),
+    Known(r"^LSET .* -?\d{10,} ", "-ERR index out of range", "OK", "the index overflows in Redis", ends=True),
+    Known("^LREM .* -9223372036854775808 ", "", "-ERR value is out of range", "refused there", ends=True),
+    Known(f"^Z.* {ODD_NUMBER}", "", "-ERR .*not a( valid)? float", "refused there", ends=True),
+    Known(r"^Z(REV)?RANGE.* LIMIT -\d", r"^(:0|\[\])$", r"^[:\[]", "a negative offset counts from the end of a skip list there", ends=True),
+    Known("^PF", "-WRONGTYPE", "-INVALIDOBJ", "damage is found before another key's type there"),
+)  # fmt: skip
+
 
 class Undefined(Exception):
     """The rest of the sequence isn't compared."""
@@ -88,10 +101,14 @@ CORRECTED = (b"lag", b"entries-read")
 # Commands whose arguments Redis has taken otherwise since 7.0. Some scripts tell only of which type
 # the reply is, which hides the error that would explain a difference.
 CHANGED = re.compile("(GETRANGE|SUBSTR|BIT(COUNT|POS|OP)|XSETID|Z(REV)?RANK|XREAD(GROUP)?|B[LRZ][A-Z]*) ", re.I)
+# The same for KNOWN_AFTER_7_0.
+CHANGED_AFTER_7_0 = re.compile(rf"Z.* {ODD_NUMBER}|L(SET|REM) .* -?\d{{10,}} ", re.I | re.S)
 
 
 # Commands whose errors each version of Redis says in other words; set when it is a newer one.
 rephrased: frozenset[str] = frozenset()
+# Set when the system's Redis is later than 7.0.
+is_after_7_0 = False
 
 
 class Incomplete(Exception):
@@ -163,11 +180,15 @@ def same(words: list[str], ours, theirs, commands: list[str]) -> bool:
     if words[0].upper() in ("EVAL", "EVAL_RO") and len(words) > 3:
         if "type(" in words[1] and (CHANGED.match(" ".join(words[3:])) or words[3].upper() in rephrased):
             raise Undefined
+        if "type(" in words[1] and is_after_7_0 and CHANGED_AFTER_7_0.match(" ".join(words[3:])):
+            raise Undefined
         words = words[3:]
     upper = [word.upper() for word in words]
     head = upper[0]
     (our_kind, our), (their_kind, their) = ours, theirs
     if rephrased and (our_kind == their_kind == "-" and head in rephrased or same_values(ours, theirs)):
+        return True
+    if is_after_7_0 and same_values(ours, theirs):
         return True
     if our_kind == their_kind and our is not None and their is not None and our_kind != "-":
         if head in TIMES and our_kind == ":":
@@ -184,7 +205,7 @@ def same(words: list[str], ours, theirs, commands: list[str]) -> bool:
 
 
 def is_known(command: str, ours: str, theirs: str, commands: list[str]) -> bool:
-    for known in KNOWN:
+    for known in KNOWN + (KNOWN_AFTER_7_0 if is_after_7_0 else ()):
         matches = re.search(known.command, command, re.I | re.S) and re.search(known.holdfast, ours)
         if not matches or not re.search(known.redis, theirs):
             continue
