@@ -11,7 +11,7 @@ import urllib.request
 
 import yaml
 from harness import BINARY, ROOT, Server, clean_environment, equal, long, main, temp_dir, test, wait_for, working
-from images import can_try
+from images import skip_without_containers
 from kube import CORE, ZONE_LABEL, Kubelet, Kubernetes, program
 
 CHART = ROOT / "conf/helm"
@@ -89,8 +89,7 @@ def the_manifest_is_the_default_and_wrong_values_are_refused():
 @long
 @test(600)
 def the_manifest_of_the_third_release_is_adopted_and_shrinks_and_grows():
-    if not can_try():
-        return
+    skip_without_containers()
     with running() as (api, kubelet):
 
         def upgrade(replicas: int) -> tuple[int, str]:
@@ -142,8 +141,7 @@ def define(api: Kubernetes, kind: str) -> None:
 @long
 @test(600)
 def one_node_with_tls_zones_metrics_and_backups_becomes_a_cluster():
-    if not can_try():
-        return
+    skip_without_containers()
     with running() as (api, kubelet):
         folder = temp_dir()
         subprocess.run([ROOT / "utils/certificates", folder, "node", "tls", "holdfast", *kubelet.network.hosts], check=True, capture_output=True)

@@ -5,7 +5,7 @@ import re
 
 import yaml
 from harness import ROOT, Client, equal, long, main, ports, test, wait_for
-from images import Container, Namespaces, can_try, image
+from images import Container, Namespaces, image, skip_without_containers
 
 PASSWORD = "b1d7a684"
 # What shells and files take from outside.
@@ -83,8 +83,7 @@ def all_are_linked(c: Client) -> bool:
 
 @test
 def the_image_has_what_it_needs():
-    if not can_try():
-        return
+    skip_without_containers()
     size_mb = sum(path.lstat().st_size for path in image().files.rglob("*")) / 1e6
     assert size_mb < 40, f"{size_mb} MB"
     port = ports.take()
@@ -102,8 +101,7 @@ def the_image_has_what_it_needs():
 
 @test
 def the_image_is_called_as_that_of_redis():
-    if not can_try():
-        return
+    skip_without_containers()
     port = ports.take()
     server = ("redis-server", "--save", "60", "1", "--loglevel", "warning", "--requirepass", PASSWORD, "--port", str(port))
     one = Container({}, words=server)
@@ -119,8 +117,7 @@ def the_image_is_called_as_that_of_redis():
 
 @test
 def the_pods_of_kubernetes_may_all_get_new_addresses():
-    if not can_try():
-        return
+    skip_without_containers()
     files = {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all((ROOT / "conf/kubernetes.yaml").read_text())}
     pod = files["StatefulSet", "holdfast"]["spec"]
     container = pod["template"]["spec"]["containers"][0]
@@ -150,8 +147,7 @@ def the_pods_of_kubernetes_may_all_get_new_addresses():
 @long
 @test
 def the_containers_of_compose_may_all_get_new_addresses():
-    if not can_try():
-        return
+    skip_without_containers()
     services = yaml.safe_load((ROOT / "conf/docker-compose.yml").read_text())["services"]
 
     def variables(service: dict) -> dict[str, str]:

@@ -11,7 +11,7 @@ import subprocess
 
 from etcd_frames import PREFACE, cancel, field, frame, grpc_call
 from etcd_json import etcd_cluster, etcd_of, etcd_server
-from harness import SANITIZER, SLOWNESS, equal, main, temp_dir, test, wait_for
+from harness import SANITIZER, SLOWNESS, equal, main, skip, temp_dir, test, wait_for
 from nodes import leader_of, others, paused
 from web import get
 
@@ -77,7 +77,7 @@ def cancelled_calls_neither_end_the_connection_nor_have_a_write_called_unprocess
 def a_goaway_of_the_library_calls_no_write_unprocessed():
     """nghttp2 keeps its own limit of resets here, at which it queues a GOAWAY and goes on reading."""
     if SANITIZER:
-        return  # it wants to be the first library that is loaded
+        skip("a sanitizer has to be the first library that is loaded")
     library = temp_dir() / "own_limit.so"
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, "-x", "c", "-"], input=b"void nghttp2_option_set_stream_reset_rate_limit(void) {}", check=True)
     server = etcd_server(start=False)

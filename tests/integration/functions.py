@@ -6,7 +6,7 @@ import signal
 import subprocess
 import threading
 
-from harness import Server, equal, main, ports, scaled, temp_dir, test, wait_for
+from harness import Server, equal, main, ports, scaled, skip, temp_dir, test, wait_for
 from nodes import cluster, leader_of, others, raft
 from placed import copies, placed, stay
 from resp import Client
@@ -99,7 +99,7 @@ def functions_survive_restarts():
 @test
 def payloads_are_those_of_redis():
     if shutil.which("redis-server") is None:
-        return
+        skip("there is no redis-server")
     port = ports.take()
     redis = subprocess.Popen(["redis-server", "--port", str(port), "--save", "", "--dir", str(temp_dir())],
                              stdout=subprocess.DEVNULL)

@@ -9,7 +9,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from harness import BINARY, ROOT, SANITIZER, equal, temp_dir, wait_for
+import server_faults
+from harness import BINARY, ROOT, SANITIZER, equal, skip, temp_dir, wait_for
 
 sys.path.insert(0, str(ROOT / "tests/torture"))
 from network import Namespaces  # noqa: E402
@@ -17,13 +18,11 @@ from network import Namespaces  # noqa: E402
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"  # Docker's
 
 
-def can_try() -> bool:
+def skip_without_containers() -> None:
     if SANITIZER:
-        return False  # its libraries are no part of the image
-    if os.geteuid() == 0 and Namespaces.works():
-        return True
-    print("        not tried: namespaces need root")
-    return False
+        skip("a sanitizer's libraries are no part of the image")
+    if os.geteuid() != 0 or not Namespaces.works():
+        skip("containers need root and network namespaces")
 
 
 class Image:
@@ -84,7 +83,10 @@ class Container:
         if self.process is not None and self.process.poll() is None:
             subprocess.run(["kill", "-KILL", self._first()], check=True)
             self.process.wait(30)
+        if self.process is not None:
+            server_faults.check(self.process.returncode, self.log.read_bytes())
 
     def stop(self) -> None:
         subprocess.run(["kill", "-TERM", self._first()], check=True)
         equal(self.process.wait(30), 0, self.log.read_text())
+        server_faults.check(0, self.log.read_bytes())

@@ -7,7 +7,7 @@ import os
 import subprocess
 import time
 
-from harness import BINARY, Server, clean_environment, equal, main, ports, refused_start, temp_dir, test, wait_for
+from harness import BINARY, Server, clean_environment, equal, main, ports, refused_start, skip_part, temp_dir, test, wait_for
 
 
 def check(*arguments: str, environment=None) -> tuple[int, list[str]]:
@@ -241,6 +241,8 @@ def check_config_finds_what_a_start_refuses():
     secret = folder / "closed.acl"
     secret.write_text("")
     secret.chmod(0)
+    if os.getuid() == 0:
+        skip_part("a file that can't be read", "root can read every file")
     common = ["--port", str(ports.take()), "--dir", str(folder / "data")]
     for arguments, word in (
         (["--tls-port", str(ports.take())], "tls-cert-file"),

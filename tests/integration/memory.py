@@ -5,7 +5,7 @@ import random
 import threading
 import time
 
-from harness import IS_REDIS, SANITIZER, SLOWNESS, Server, equal, long, main, test, wait_for
+from harness import IS_REDIS, SANITIZER, SLOWNESS, Server, equal, long, main, skip, test, wait_for
 from resp import Closed
 
 MIB = 1 << 20
@@ -539,7 +539,7 @@ def memory_returns_after_flushall():
 def resident_memory_returns_by_itself():
     """An idle server gives its pages back: nobody allocates, so the allocator has to have a thread."""
     if SANITIZER:
-        return  # another allocator
+        skip("a sanitizer has another allocator")
     server = Server()
     with server.client() as c:
         before = server.memory_kb()

@@ -6,7 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import BINARY, ROOT, Client, Server, clean_environment, equal, long, main, ports, temp_dir, test, wait_for
+from harness import BINARY, ROOT, Client, Server, clean_environment, equal, long, main, ports, skip, temp_dir, test, wait_for
 from redis_servers import dump_payload
 
 # What CONFIG GET * of Redis 8.8 and of Valkey 9.1 has beyond Redis 7.4, and what older files still have.
@@ -105,13 +105,16 @@ def all_of_debians_redis_is_taken():
 @long
 @test(600)
 def all_of_the_newest_redis_and_valkey_is_taken():
+    missing = []
     for program, version in (("redis-server", "8.8"), ("valkey-server", "9.1")):
         found = subprocess.run([ROOT / "utils/other-server", program, version], capture_output=True, text=True, check=False)
         if found.returncode == 3:
-            print(f"        not tried: {program} {version}, since there is no micromamba")
+            missing.append(f"{program} {version}")
             continue
         equal(found.returncode, 0, found.stderr)
         takes_all_of(found.stdout.splitlines()[-1])
+    if missing:
+        skip(f"there is no micromamba, which would install {' and '.join(missing)}")
 
 
 @test

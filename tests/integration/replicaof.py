@@ -13,7 +13,7 @@ from pathlib import Path
 
 import slots
 from encrypted import certificates, flags
-from harness import SANITIZER, SLOWNESS, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for
+from harness import SANITIZER, SLOWNESS, Server, equal, long, main, ports, scaled, skip, temp_dir, test, wait_for
 from nodes import cluster, lead_all, lead_meta, leader_of, others, paused
 from redis_servers import Redis, content, fill
 from resp import Client, encode
@@ -829,7 +829,7 @@ def databases_may_be_emptied_as_a_replica_connects():
 def others_write_while_a_replica_is_told_of_a_commit():
     """Between two requests, and while the kernel works, cores let others in: not in the middle of a commit."""
     if SANITIZER:
-        return  # it wants to be the first library that is loaded
+        skip("a sanitizer has to be the first library that is loaded")
     library = temp_dir() / "slow_send.so"
     source = Path(__file__).with_name("slow_send.c")
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)

@@ -10,7 +10,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from harness import SANITIZER, Server, equal, main, temp_dir, test, wait_for
+from harness import SANITIZER, Server, equal, main, skip, skip_part, temp_dir, test, wait_for
 from resp import Client
 from small_disk import SHIM
 
@@ -58,7 +58,7 @@ def a_core_leaves_the_log_to_its_thread_while_clients_read():
 @test
 def reads_go_on_while_the_frame_of_a_core_hangs():
     if SANITIZER:
-        return  # it wants to be the first library that is loaded
+        skip("a sanitizer has to be the first library that is loaded")
     stall = temp_dir() / "stall"
     server = Server(cores=1, partitions=1, log_writer="core", start=False)
     server.launch({"LD_PRELOAD": str(SHIM), "SHIM_STALL": str(stall)})
@@ -100,7 +100,11 @@ def writes_directly(server: Server) -> bool:
 @test
 def the_log_bypasses_the_page_cache_where_it_can_and_is_whole_either_way():
     ways = [({}, "fsync", disk_takes_direct_writes()), ({}, "os", False)]
-    if not SANITIZER:
+    if not ways[0][2]:
+        skip_part("direct writes", "the file system of temporary files refuses them")
+    if SANITIZER:
+        skip_part("refused direct writes", "a sanitizer has to be the first library that is loaded")
+    else:
         library = preloaded("refuse_direct")
         ways += [({"LD_PRELOAD": library, "REFUSED_CALL": call}, "fsync", False) for call in ("fcntl", "pread", "pwritev")]
     # Within a block, over the ends of blocks, and more than is written at once.
@@ -144,6 +148,8 @@ def kernel_has_io_uring() -> bool:
 
 @test
 def replies_leave_together_where_the_kernel_allows_it():
+    if not kernel_has_io_uring():
+        skip_part("replies by io_uring", "the kernel refuses io_uring")
     equal(answer_many_in_one_turn(Server(cores=1, partitions=1)) > 0, kernel_has_io_uring())
     equal(answer_many_in_one_turn(Server(cores=1, partitions=1, io_uring="no")), 0)
 
@@ -151,7 +157,7 @@ def replies_leave_together_where_the_kernel_allows_it():
 @test
 def replies_leave_one_by_one_where_it_refuses():
     if SANITIZER:
-        return  # it wants to be the first library that is loaded
+        skip("a sanitizer has to be the first library that is loaded")
     library = preloaded("refuse_io_uring")
     for call, tries in ((IO_URING_SETUP, 0), (IO_URING_ENTER, int(kernel_has_io_uring()))):
         server = Server(cores=1, partitions=1, start=False)

@@ -30,6 +30,7 @@ from harness import (
     ports,
     refused_start,
     scaled,
+    skip_part,
     temp_dir,
     test,
     wait_for,
@@ -280,7 +281,9 @@ def unusable_directories():
     says(refused_start(base(file / "below")), str(file))
     says(refused_start(base(parent / "a/b/c")), "a/b/c")
     equal(file.read_text(), "I am a file")
-    if os.getuid() != 0:
+    if os.getuid() == 0:
+        skip_part("a directory that can't be written", "root can write to every directory")
+    else:
         closed = parent / "closed"
         closed.mkdir(mode=0o500)
         says(refused_start(base(closed)), str(closed))

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "net/address.h"
 #include "net_test_util.h"
+#include "tests/unit/skipped.h"
 
 namespace holdfast::net {
 namespace {
@@ -108,7 +109,10 @@ TEST_CASE("connects, and the socket serves a connection") {
 
 TEST_CASE("IPv6") {
   Result<PortBinding> bound = PortBinding::Bind("::1", 0, 1);
-  if (!bound.ok()) return;  // a machine without it
+  if (!bound.ok()) {
+    NoteSkipped("this machine has no IPv6");
+    return;
+  }
   REQUIRE(bound.value().Listen(8).ok());
   EventLoop loop;
   Attempt attempt(&loop, "[::1]:" + std::to_string(bound.value().port()));

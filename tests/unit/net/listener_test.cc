@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "net_test_util.h"
+#include "tests/unit/skipped.h"
 
 namespace holdfast::net {
 namespace {
@@ -66,7 +67,10 @@ TEST_CASE("addresses") {
 }
 
 TEST_CASE("IPv6 and IPv4 share a port number without meeting") {
-  if (!HasIpv6()) return;
+  if (!HasIpv6()) {
+    NoteSkipped("this machine has no IPv6");
+    return;
+  }
   Result<PortBinding> v6 = PortBinding::Bind("::", 0, 1);
   REQUIRE(v6.ok());
   const uint16_t port = v6.value().port();

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "tests/unit/server/loading.h"
+#include "tests/unit/skipped.h"
 
 namespace holdfast::server {
 namespace {
@@ -84,7 +85,10 @@ TEST_CASE("directories that can't be written to are told of at the start") {
 }
 
 TEST_CASE("--check-config tells root what the server's user can't read or write") {
-  if (geteuid() != 0) return;
+  if (geteuid() != 0) {
+    NoteSkipped("it needs root");
+    return;
+  }
   const TemporaryDirectory directory;
   const std::string users = directory.Write("users.acl", "user al on ~* +@all\n");
   const std::filesystem::path top = std::filesystem::path(users).parent_path();
