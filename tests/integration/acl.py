@@ -10,9 +10,10 @@ import subprocess
 import threading
 
 from etcd_json import etcd_cluster, etcd_of
-from harness import SLOWNESS, ReplyError, Server, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
+from harness import SLOWNESS, ReplyError, Server, equal, long, main, ports, refused_start, scaled, skip, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, others, paused, raft, voters
 from resp import Client, Closed
+from running_scripts import ENDLESS, WHILE_HELD, begin_script, holding
 
 NO_COMMAND = "NOPERM User {} has no permissions to run the '{}' command"
 NO_KEY = "NOPERM No permissions to access a key"
@@ -92,15 +93,16 @@ def who_waits_behind_a_script_is_checked_again():
         with server.client() as admin, server.client() as script:
             admin("ACL", "SETUSER", "bob", "on", ">pw", "~*", "+@all")
             admin("SET", "secret", 1)
-            script.send("EVAL", "for i = 1, 4e7 do end", 1, "secret")
-            asked = [as_user(server, "bob") for _ in range(3)]
-            for c, request in zip(asked, (("GET", "secret"), ("SET", "secret", 2), ("MSET", *range(40), "secret", 3))):
-                c.send(*request)
-            assert asked[0].is_silent(0.05), "they wait for the script"
-            equal(admin("ACL", "SETUSER", "bob", "resetkeys"), "OK")
+            with holding(server):
+                begin_script(server, script, WHILE_HELD, "secret")
+                asked = [as_user(server, "bob") for _ in range(3)]
+                for c, request in zip(asked, (("GET", "secret"), ("SET", "secret", 2), ("MSET", *range(40), "secret", 3))):
+                    c.send(*request)
+                assert asked[0].is_silent(0.05), "they wait for the script"
+                equal(admin("ACL", "SETUSER", "bob", "resetkeys"), "OK")
+            script.read()
             for c in asked:
                 assert str(c.read()).startswith("NOPERM")
-            script.read()
             equal(admin("GET", "secret"), b"1")
 
 
@@ -285,9 +287,8 @@ def rights_are_lost_behind_a_script_too():
             for words in [("BLPOP", "a", 0), ("BLPOP", "a", "b", "c", 0), ("LOCK", "a", "me", 1000, "WAIT", 60_000)]:
                 if words[0] == "LOCK":
                     c("LOCK", "a", "other", 60_000)
-                script.send("EVAL", "while true do end", 1, "a")
+                begin_script(server, script, ENDLESS, "a")
                 with as_user(server, "alice") as a:
-                    assert script.is_silent(0.1)
                     a.send(*words)
                     assert a.is_silent(0.1)
                     c("ACL", "SETUSER", "alice", "resetkeys")
@@ -307,8 +308,7 @@ def a_user_who_could_do_everything_is_judged_again_after_a_wait():
     for leads, asked in ((single, single), (leader, others(nodes, leader)[0])):
         with leads.client() as c, leads.client() as script:
             c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "&*", "+@all")
-            script.send("EVAL", "while true do end", 1, "a")
-            assert script.is_silent(0.1)
+            begin_script(leads, script, ENDLESS, "a")
             waiting = [as_user(asked, "alice") for _ in requests]
             for a, commands in zip(waiting, requests):
                 a.pipeline(commands[:-1])
@@ -330,8 +330,7 @@ def the_patterns_of_a_sort_that_waits_are_checked_again():
             c("RPUSH", "a", 1)
             c("SET", "secret1", SECRET)
             with as_user(server, "alice") as a:
-                script.send("EVAL", "while true do end", 1, "a")
-                assert script.is_silent(0.1)
+                begin_script(server, script, ENDLESS, "a")
                 a.send("SORT", "a", "GET", "secret*")
                 assert a.is_silent(0.1)
                 c("ACL", "SETUSER", "alice", "resetkeys", "~a")
@@ -549,7 +548,9 @@ def thousands_of_first_arguments_are_taken():
     server = Server(cores=1)
     rules = [f"+fcall|f{i}" for i in range(20_000)]
     with server.client() as c:
-        equal(c("ACL", "SETUSER", "bob", *rules, "+fcall|f0", timeout=4 * SLOWNESS), "OK")
+        before = server.cpu_seconds()
+        equal(c("ACL", "SETUSER", "bob", *rules, "+fcall|f0"), "OK")
+        assert server.cpu_seconds() - before < 4 * SLOWNESS
         equal(c("ACL", "GETUSER", "bob")[5].decode().split(), ["-@all", *rules[1:], rules[0]])
 
 
@@ -577,8 +578,7 @@ def protected_mode_keeps_others_out():
     addresses = subprocess.run(["hostname", "-I"], capture_output=True, text=True, check=False).stdout.split()
     outside = next((each for each in addresses if "." in each and not each.startswith("127.")), None)
     if outside is None:
-        print("    not tested: this machine has no address but the loopback interface's")
-        return
+        skip("this machine has no address but the loopback interface's")
     server = Server(bind=f"127.0.0.1 {outside}")
 
     def from_outside() -> bytes:
@@ -1036,8 +1036,7 @@ def a_deleted_user_doesnt_get_the_rights_of_default():
         c("ACL", "SETUSER", "u", *rules)
         user = server.client(user="u", password="p")
         user.send("GET", "ok:large{a}")  # unread, so that its connection lingers
-        endless.send("EVAL", "while true do end", 1, "{b}")
-        assert endless.is_silent(0.1)
+        begin_script(server, endless, ENDLESS, "{b}")
         user.send("EVAL", "redis.call('set', 'forbidden', 1)", 2, "ok:{a}", "ok:{b}")
         wait_for("its script waits", lambda: b"cmd=eval user=u " in c("CLIENT", "LIST"))
         c("ACL", "DELUSER", "u")

@@ -13,6 +13,7 @@ import threading
 import time
 from pathlib import Path
 
+import server_faults
 import slots
 from backups import restore, run, take
 from encrypted import TlsServer, certificates, flags
@@ -282,7 +283,7 @@ def hesitating(server: Server):
 
     def hesitate() -> None:
         while not stop.wait(random.uniform(0.001, 0.01)):
-            os.kill(server.pid, signal.SIGSTOP)
+            server.pause()
             time.sleep(random.uniform(0.001, 0.01))
             os.kill(server.pid, signal.SIGCONT)
 
@@ -348,6 +349,7 @@ def the_server_dies_meanwhile():
         time.sleep(delay_s)
         server.kill()
         text = tool.communicate(timeout=60)[0]
+        server_faults.check(tool.returncode, text)
         if tool.returncode != 0:
             equal(list(directory.parent.iterdir()), [], text)
             assert f"127.0.0.1:{server.port}" in text, text
@@ -471,7 +473,7 @@ def a_node_that_needs_a_snapshot_goes_first():
         first = installed()
         number, _ = c("BACKUP", "OPEN")
         assert c("BACKUP", "READ", number)
-        os.kill(away.pid, signal.SIGSTOP)
+        away.pause()
         try:
             with leader_of(others(nodes, away)).client() as leader:
                 for i in range(45):

@@ -9,7 +9,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import PATIENCE, SANITIZER, ReplyError, Server, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
+from harness import PATIENCE, SANITIZER, ReplyError, Server, equal, long, main, ports, refused_start, scaled, skip, temp_dir, test, wait_for
 from nodes import cluster, lead_all, leader_of, members, node, node_id, others, raft, voters
 
 # How long a failover may take from kill -9 to the next acknowledged write, with default settings.
@@ -207,7 +207,7 @@ def a_transfer_that_fails_holds_up_nobody_behind_a_client_that_waits():
         waits.send("BLPOP", "jobs", 0)
         wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
         equal(c("INCR", "n"), 1)
-        os.kill(stopped.pid, signal.SIGSTOP)
+        stopped.pause()
         try:
             admin("SET", "what it", "lacks")
             admin.ask("CLUSTER", "TRANSFER", 0, target)
@@ -442,7 +442,7 @@ def all_addresses_are_new_at_once():
 @test
 def nodes_find_each_other_by_name():
     if SANITIZER:
-        return  # it wants to be the first library that is loaded
+        skip("a sanitizer has to be the first library that is loaded")
     library, names = temp_dir() / "names.so", temp_dir() / "names"
     source = Path(__file__).with_name("names.c")
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Values of many megabytes: memory at a start, and nodes that get them in a snapshot."""
 
+import contextlib
 import os
 import random
 import socket
@@ -8,7 +9,7 @@ import threading
 import time
 from pathlib import Path
 
-from harness import PATIENCE, SANITIZER, Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, SANITIZER, Client, Server, equal, long, main, scaled, skip_part, test, wait_for, working
 from nodes import node, voters
 from resp import Closed
 
@@ -25,40 +26,52 @@ def peak_bytes(server: Server) -> int:
 
 
 def needs_at_most(server: Server, values: float, what: str) -> None:
-    # A sanitizer's allocator keeps what is freed.
     if SANITIZER:
+        skip_part("the peak of memory", "a sanitizer's allocator keeps what is freed")
         return
     peak = peak_bytes(server)
     assert peak < values * SIZE + REST, f"{what} took {peak / MB:.0f} MB for {values * SIZE / MB:.0f} MB of values"
 
 
 class Others:
-    """A client with small requests beside all that; `longest` of them took so many seconds."""
+    """A client with small requests beside all that, and one that sends the same to an idle server.
+
+    A busy machine or disk holds up both. So the replies of the idle server measure how long a request has waited.
+    """
+
+    PAUSE_S = 0.005  # between two requests to the idle server
+    MOST_MISSED = 150  # of its replies: about a second on a machine that has nothing else to do
 
     def __init__(self, server: Server, writes: bool = True):
-        self.longest = 0.0
         self._server = server
         self._writes = writes
-        self._over = threading.Event()
-        self._thread = threading.Thread(target=self._run)
-        self._thread.start()
+        self._idle_replies = 0
+        self._most_missed = 0
 
-    def _run(self) -> None:
-        with self._server.client(timeout=30 * PATIENCE) as c:
-            while not self._over.is_set():
-                began = time.monotonic()
-                if self._writes:
-                    equal(c("SET", "small", "value"), "OK")
-                equal(c("GET", "small"), b"value")
-                self.longest = max(self.longest, time.monotonic() - began)
-                time.sleep(0.001)
+    def _ask(self, c: Client) -> None:
+        if self._writes:
+            equal(c("SET", "small", "value"), "OK")
+        equal(c("GET", "small"), b"value")
 
-    def __enter__(self):
-        return self
+    def _ask_idle(self, c: Client) -> None:
+        self._ask(c)
+        self._idle_replies += 1
+        time.sleep(self.PAUSE_S)
 
-    def __exit__(self, *_) -> None:
-        self._over.set()
-        self._thread.join()
+    def _ask_busy(self, c: Client) -> None:
+        before = self._idle_replies
+        self._ask(c)
+        self._most_missed = max(self._most_missed, self._idle_replies - before)
+        time.sleep(0.001)
+
+    @contextlib.contextmanager
+    def never_wait_long(self):
+        with Server(cores=1).client(timeout=30 * PATIENCE) as idle, self._server.client(timeout=30 * PATIENCE) as busy:
+            idle("SET", "small", "value")
+            with working(lambda: self._ask_idle(idle), lambda: self._ask_busy(busy)):
+                yield
+        if not SANITIZER:
+            assert self._most_missed < self.MOST_MISSED, f"a request waited for {self._most_missed} replies of an idle server"
 
 
 def check(server: Server, value: bytes) -> None:
@@ -78,7 +91,7 @@ def nobody_copies_the_value():
     answer = b"+OK\r\n$%d\r\n" % len(value)
     got = bytearray(len(answer) + len(value) + 2)
     # Writes wait for the disk, which is busy with the value.
-    with socket.create_connection(("127.0.0.1", server.port)) as s, Others(server, writes=False) as clients:
+    with socket.create_connection(("127.0.0.1", server.port)) as s, Others(server, writes=False).never_wait_long():
         s.settimeout(30 * PATIENCE)
         s.sendall(b"*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$%d\r\n" % len(value))
         s.sendall(value)
@@ -88,8 +101,6 @@ def nobody_copies_the_value():
             rest = rest[s.recv_into(rest) :]
     needs_at_most(server, count, "SET and GET")
     assert got == answer + value + b"\r\n", "the value is another one"
-    if not SANITIZER:
-        assert clients.longest < 0.25 * PATIENCE, f"somebody waited {clients.longest:.2f} s"
 
 
 @test
@@ -192,11 +203,9 @@ def nodes_join_by_snapshot_and_nobody_waits():
     before = peak_bytes(first)
     joined = []
     for count in (2, 3):
-        with Others(first) as clients:
+        with Others(first).never_wait_long():
             joined.append(node(first, cores=1, flush_interval_ms=50))
             wait_for("it has a vote", lambda count=count: voters(first, count), 60)
-        if not SANITIZER:
-            assert clients.longest < 0.25 * PATIENCE, f"somebody waited {clients.longest:.2f} s"
         assert partition_of(joined[-1])["snapshot_installed"] != "0", "the log was enough"
         needs_at_most(joined[-1], 1, "joining")
     if not SANITIZER:
