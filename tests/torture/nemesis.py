@@ -5,6 +5,7 @@ import signal
 import threading
 import time
 
+from harness import pause
 from network import between
 from rot import flip_a_byte
 from switches import east_of
@@ -36,6 +37,8 @@ KEEP_WRITING = {"lost-join"}  # a majority of the members is there all the time
 ON_LINKS = {"partition", "cut-region", "one-way", "reset", "slow"}
 LONGEST_FAULT_S = 2.5
 SETTLE_DEADLINE_S = 30
+SERVE_DEADLINE_S = 10  # then the next fault comes anyway; the end of the round judges the nodes
+EARLY_SHARE = 1 / 3  # of the faults, which may hit nodes that still recover from the last one
 
 
 class Nemesis:
@@ -68,6 +71,10 @@ class Nemesis:
             while not self._stop.wait(self.random.uniform(0.2, 1.2)):
                 if not self.kinds:
                     continue
+                if self.random.random() >= EARLY_SHARE:
+                    self._wait_until_all_serve()
+                if self._stop.is_set():
+                    break
                 chosen = [self.random.choice(self.kinds)]
                 if self.overlap and len(self.kinds) > 1 and self.random.random() < 0.4:
                     chosen.append(self.random.choice([kind for kind in self.kinds if kind != chosen[0]]))
@@ -82,6 +89,14 @@ class Nemesis:
             self.faults.append(f"the nemesis failed: {type(error).__name__}: {error}")
         finally:
             self.end_all()
+
+    def _wait_until_all_serve(self) -> None:
+        """On a busy machine, nodes start so slowly that they would be killed again before they serve."""
+        deadline = time.monotonic() + SERVE_DEADLINE_S
+        for node in self.cluster.nodes:
+            while node.is_running() and not self.tools.serves(node):
+                if time.monotonic() > deadline or self._stop.wait(0.05):
+                    return
 
     def end_all(self) -> None:
         self.network.heal()
@@ -149,7 +164,7 @@ class Nemesis:
 
     def begin_pause(self) -> None:
         for node in self._minority():
-            node.send_signal(signal.SIGSTOP)
+            pause(node._process)
 
     def begin_partition(self) -> None:
         side = {node.number for node in self._minority()}
