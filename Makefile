@@ -1,7 +1,8 @@
-# Holdfast. `make` builds build/holdfast, `make run` serves, `make test` runs what CI runs,
+# Holdfast. `make` builds build/holdfast, `make run` serves, `make test` runs the quick tests,
 # `make help` lists everything else.
 #
 #   MODE=release|asan|ubsan|tsan   what to build; each has its own folder build/<mode>
+#   QUICK=yes                      a slow server for a first try, build/quick/holdfast: for run, cluster
 #   TUNED=yes                      a quicker server, build/tuned/holdfast: for run, install, bench
 #   TUNED=no                       deb with the usual server, which is built in under half the time
 #   ARGS=…                         handed to the program that a target runs
@@ -30,6 +31,20 @@ endif
 MODES := release asan ubsan tsan
 ifeq ($(filter $(MODE),$(MODES)),)
 $(error MODE=$(MODE) is unknown; use one of: $(MODES))
+endif
+
+ifeq ($(QUICK),no)
+  override QUICK :=
+endif
+ifneq ($(filter-out yes,$(QUICK)),)
+$(error QUICK takes yes or no)
+endif
+ifeq ($(QUICK),yes)
+  NOT_QUICK := $(filter-out build run cluster unit unit-% raft clean help $(BUILD)/quick/%,$(MAKECMDGOALS)) \
+               $(filter-out MODE=release TUNED= TUNED=no,MODE=$(MODE) TUNED=$(TUNED))
+  ifneq ($(strip $(NOT_QUICK)),)
+  $(error QUICK=yes builds a server without optimization, which is unfit for $(strip $(NOT_QUICK)): leave QUICK out)
+  endif
 endif
 
 MAKEFLAGS += --no-builtin-rules
@@ -67,7 +82,9 @@ SANITIZE := $(SANITIZE_$(MODE)) $(if $(SANITIZE_$(MODE)),-fno-sanitize-recover=a
 IS_GCC := $(findstring g++,$(COMPILER:clang%=))
 # On x86 g++ would clear each structure of over 80 bytes by `rep stos`, which is slow to start.
 NO_REP := $(if $(and $(IS_GCC),$(filter x86_64-%,$(shell $(COMPILER) -dumpmachine 2>/dev/null))),-mstringop-strategy=libcall)
-OPTIMIZE := $(if $(filter release,$(MODE)),-O2 -fno-plt $(NO_REP),-O1)
+# Without optimization g++ would make a function of std::move and its like for each type.
+UNOPTIMIZED := -O0 $(if $(IS_GCC),-ffold-simple-inlines)
+OPTIMIZE := $(if $(QUICK),$(UNOPTIMIZED),$(if $(filter release,$(MODE)),-O2 -fno-plt $(NO_REP),-O1))
 # In a batch g++ stops inlining before it has come to the smallest functions. To go on takes it a
 # sixth longer, so only the loops over elements and records get that.
 OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
@@ -76,15 +93,18 @@ OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
 COLD_FOLDERS := admin backup cluster config offline tools
 INLINE_LITTLE := --param=max-inline-insns-single=10 -fno-inline-functions-called-once
 OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-O1 $(if $(IS_GCC),$(INLINE_LITTLE)),$(if $(SANITIZE_$(MODE)),-O0))
-# g++ collects its garbage from a heap of 128 MB on, which takes a sixth of its time.
-COLLECT_LATE := $(if $(IS_GCC),--param=ggc-min-heapsize=1000000)
+# g++ collects its garbage from a heap of 128 MB on, which takes a sixth of its time. With little memory it
+# collects even more often, so that more compilers fit. The objects are the same, so flags.txt lacks this.
+COLLECT_ample := --param=ggc-min-heapsize=1000000
+COLLECT_short := --param=ggc-min-expand=30
+COLLECT := $(if $(IS_GCC),$(COLLECT_$(shell utils/build-jobs --memory)))
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
 # g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651).
 NOT_WARNED := $(if $(IS_GCC),-Wno-restrict)
 GENERATED := $(BUILD)/generated
 CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL
 # Line tables: enough for a backtrace and a profile, and a fifth less time to build.
-DEBUG_FLAGS ?= -g1
+DEBUG_FLAGS ?= $(if $(QUICK),-g0,-g1)
 # Of the two builds that make a tuned server. Counters of several threads don't quite add up, and
 # g++ sees dangers in what it has inlined by a profile that aren't in the source.
 PASS_counting := -fprofile-generate -w
@@ -96,7 +116,7 @@ FORTIFY := $(if $(filter _FORTIFY_SOURCE,$(PREDEFINED)),,$(if $(PREDEFINED),-D_F
 HARDEN_release := $(FORTIFY) -fstack-protector-strong -Wformat -Werror=format-security -Wdate-time
 HARDEN_LINK_release := -Wl,-z,relro,-z,now
 CXXFLAGS := -std=c++20 $(OPTIMIZE) $(HARDEN_$(MODE)) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
-            $(COLLECT_LATE) $(SANITIZE)$(PASS_$(TUNING_PASS))
+            $(SANITIZE)$(PASS_$(TUNING_PASS))
 LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
 # LevelDB is linked statically, too, for src/storage/store/level_checksum.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
@@ -105,8 +125,8 @@ LIBS := $(LEVELDB_LIBS) -lhttp_parser -lroaring -lstemmer $(PACKAGE_LIBS) $(if $
 
 # --- Sources and objects -----------------------------------------------------------------------
 
-O := $(BUILD)/$(MODE)
-BIN := $(if $(filter release,$(MODE)),$(BUILD)/holdfast,$(O)/holdfast)
+O := $(BUILD)/$(if $(QUICK),quick,$(MODE))
+BIN := $(if $(filter $(BUILD)/release,$(O)),$(BUILD)/holdfast,$(O)/holdfast)
 TUNED_GOALS := build run cluster install deb bench bench-cluster torture torture-soak
 ifeq ($(MAKECMDGOALS)-$(MODE),deb-release)
   TUNED ?= yes
@@ -256,8 +276,8 @@ progress = $(if $(COUNTING),compiles $@,$(count_one)$(words $(COMPILED)) of $(TO
 
 define compile
 @mkdir -p $(@D)
-@echo "c++  $(progress): $(if $(filter $(O)/batch/%,$<),$(<D:$(O)/batch/%=%),$<)"
-@$(CCACHE) $(COMPILER) $(CPPFLAGS) $(CXXFLAGS) -MMD -MP -c -o $@ $<
+@echo "c++  $(progress): $(if $(filter $(O)/batch/%,$<),$(<D:$(O)/batch/%=%),$(<:$(O)/%=%))"
+@$(CCACHE) $(COMPILER) $(CPPFLAGS) $(CXXFLAGS) $(COLLECT) $(USE_PRECOMPILED) -MMD -MP -c -o $@ $<
 endef
 $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
@@ -265,7 +285,36 @@ $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(BATCHES_src/data) $(BATCHES_src/json) $(BATCHES_src/search): private CXXFLAGS += $(OPTIMIZE_DATA)
 $(COLD_OBJECTS): private CXXFLAGS += $(OPTIMIZE_COLD)
-$(O)/batch/tests/unit/%.o: private CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) -O0
+# Compiling these takes far longer than running them.
+TEST_CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) $(UNOPTIMIZED)
+REPLAY_OBJECTS := $(if $(IS_RELEASE),$(call objects,$(FUZZ_SOURCES) tests/fuzz/replay_main.cc))
+$(UNIT_OBJECTS) $(REPLAY_OBJECTS) $(O)/precompiled/tests/%.gch: private CXXFLAGS := $(TEST_CXXFLAGS)
+
+# g++ parses the headers of utils/precompiled once for the server, and once with the flags of the tests. A
+# folder gets none that is above its layer. Sources still include what they use, as clang and lint see.
+# $(1): server or tests, $(2): the header, $(3): the objects that begin with it
+define precompiled
+$(3): $(O)/precompiled/$(1)/$(2).gch
+$(3): private USE_PRECOMPILED := -fpch-preprocess -include $(O)/precompiled/$(1)/$(2)
+DEPENDENCIES += $(O)/precompiled/$(1)/$(2).d
+endef
+LOW_FOLDERS := $(call at_or_below,config)
+PARTITION_FOLDERS := partition types json bloom
+HIGH_FOLDERS := $(filter-out $(LOW_FOLDERS) $(PARTITION_FOLDERS),$(LAYERS))
+batches_of = $(filter $(O)/batch/%,$(foreach folder,$(2),$(BATCHES_$(1)/$(folder))))
+ifneq ($(IS_GCC),)
+$(eval $(call precompiled,server,libraries.h,$(call batches_of,src,$(LOW_FOLDERS)) $(call objects,$(TWINS) $(RAFT_SOURCES) $(LINEAR_SOURCES))))
+$(eval $(call precompiled,server,partition.h,$(call batches_of,src,$(PARTITION_FOLDERS))))
+$(eval $(call precompiled,server,engine.h,$(call batches_of,src,$(HIGH_FOLDERS)) $(BATCHES_tests/sim)))
+$(eval $(call precompiled,tests,libraries.h,$(call batches_of,tests/unit,$(LAYERS)) $(REPLAY_OBJECTS)))
+endif
+# ccache would take no compilation with such a header.
+export CCACHE_SLOPPINESS ?= pch_defines,time_macros
+$(O)/precompiled/%.h:
+	@mkdir -p $(@D)
+	@echo '#include "utils/precompiled/$(@F)"' > $@
+$(O)/precompiled/%.h.gch: $(O)/precompiled/%.h $(O)/flags.txt | $(O)/tools.txt
+	$(compile)
 
 # The classes of etcd's messages.
 MESSAGES := $(GENERATED)/etcd/etcd.pb.h
@@ -276,7 +325,7 @@ $(MESSAGES): src/etcd/etcd.proto | $(O)/tools.txt
 $(O)/obj/etcd.pb.o: $(O)/flags.txt
 	@mkdir -p $(@D)
 	@echo "c++  $(progress): $(MESSAGES:.h=.cc)"
-	@$(CCACHE) $(COMPILER) $(CPPFLAGS) $(CXXFLAGS) -w -c -o $@ $(MESSAGES:.h=.cc)
+	@$(CCACHE) $(COMPILER) $(CPPFLAGS) $(CXXFLAGS) $(COLLECT) -w -c -o $@ $(MESSAGES:.h=.cc)
 $(BATCHES_src/etcd) $(BATCHES_src/tools) $(BATCHES_tests/unit/etcd): $(MESSAGES)
 
 # src/http/console.cc has them in it.
@@ -287,14 +336,14 @@ $(BATCHES_src/http): $(wildcard src/http/console/*)
 .PHONY: FORCE
 FORCE:
 $(O)/flags.txt: FORCE
-	+@printf '%s\n' '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' '$(OPTIMIZE_DATA) $(OPTIMIZE_COLD) $(COLD_FOLDERS)' | $(write_if_changed)
+	+@printf '%s\n' '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' '$(OPTIMIZE_DATA) $(OPTIMIZE_COLD) $(COLD_FOLDERS) $(UNOPTIMIZED)' | $(write_if_changed)
 $(O)/sources.txt: FORCE
 	+@echo '$(SOURCES) $(SERVER_OBJECTS)' | $(write_if_changed)
 
 $(O)/tools.txt:
 	@mkdir -p $(@D)
 	@command -v $(COMPILER) >/dev/null && pkg-config --exists $(PACKAGES) || \
-	  { echo 'Packages are missing: run deps/install.sh test' >&2; exit 1; }
+	  { echo 'Packages are missing: run deps/install.sh $(if $(IS_RELEASE),run,test-full)' >&2; exit 1; }
 	@touch $@
 
 -include $(DEPENDENCIES)
@@ -315,8 +364,9 @@ $(foreach layer,$(LAYERS),$(eval $(call folder_unit,$(layer))))
 
 # --- Tests -------------------------------------------------------------------------------------
 
-.PHONY: unit raft sim sim-soak linear model torture torture-soak test test-long lint asan ubsan tsan fuzz integration clients \
-        compat sequences bench bench-cluster
+LONG_TARGETS := test-faults test-memory test-threads test-compat
+.PHONY: unit raft sim sim-soak linear model torture torture-soak test test-full test-long $(LONG_TARGETS) lint \
+        asan ubsan tsan fuzz integration clients compat sequences bench bench-cluster
 unit: $(UNIT)
 	$(UNIT) $(ARGS)
 raft: $(O)/raft-scripts
@@ -336,26 +386,31 @@ sim: $(O)/sim
 sim-soak: $(O)/sim
 	$(O)/sim --groups --no-mutants --jobs 2 --seed $$(date +%s) --seconds $(or $(SECONDS),3600) $(ARGS)
 
-# What CI runs. The last line of the output is `N passed, N failed`.
+# For every commit. The last line of the output is `N passed, N failed, N skipped`.
 test:
 	@deps/install.sh test
-	@utils/test-all
+	@utils/test-all $(ARGS)
 
-# The rest, with new seeds: before a change of threads, memory, formats or raft lands. It goes on where
-# it stopped, unless the sources have changed or ARGS=--anew.
-test-long:
-	@deps/install.sh test
-	@utils/test-all --long $(ARGS)
+# The rest of what CI runs.
+test-full:
+	@deps/install.sh test-full
+	@utils/test-all --full $(ARGS)
+
+# With new seeds; tests/README.md says which target a change needs. Each goes on where it stopped, unless
+# the sources have changed or ARGS=--anew. test-long is all four.
+test-long $(LONG_TARGETS):
+	@deps/install.sh test-full
+	@utils/test-all --long $(filter $(LONG_TARGETS),$@) $(ARGS)
 
 lint:
-	@deps/install.sh test
+	@deps/install.sh test-full
 	@utils/lint
 
 asan tsan:
-	@deps/install.sh test
+	@deps/install.sh test-full
 	@utils/test-all $@ $@-scripts
 ubsan fuzz:
-	@deps/install.sh test
+	@deps/install.sh test-full
 	@utils/test-all $@
 
 integration clients:
@@ -456,9 +511,15 @@ help:
 	@echo 'make              build/holdfast'
 	@echo 'make TUNED=yes    build/tuned/holdfast, optimized by a profile; also with run, install, bench'
 	@echo 'make run          install what is missing, build, serve on 127.0.0.1:6379 from ./data'
-	@echo 'make test         install what is missing, build, run what CI runs'
-	@echo 'make test-long    the rest with new seeds: sanitizers, fuzzers, long torture; goes on where it stopped'
-	@echo 'make cluster      the same, three nodes on ports 7001 to 7003 with data in ./cluster'
+	@echo 'make run QUICK=yes  the same after half the time, with a slow server; also with cluster'
+	@echo 'make cluster      the same as run, three nodes on ports 7001 to 7003 with data in ./cluster'
+	@echo 'make test         install what is missing, build, run the quick tests'
+	@echo 'make test-full    the rest of what CI runs, with many more packages'
+	@echo 'make test-faults  long, with new seeds: after a change of Raft, storage, transactions, splits, placement'
+	@echo 'make test-memory  the same for parsers, ownership, lifetimes'
+	@echo 'make test-threads the same for cores, core locks, background threads'
+	@echo 'make test-compat  the same for formats, protocols, replies, packaging'
+	@echo 'make test-long    these four; each goes on where it stopped'
 	@echo 'make unit         unit tests; unit-<folder> only those of a folder of src'
 	@echo 'make raft         scripted raft scenarios'
 	@echo 'make model        explores the protocol of transactions over partitions, and versions of it that are wrong'

@@ -26,7 +26,7 @@ std::string PlainSearchName(std::string_view name) {
   std::string plain = ToUpper(name);
   if (plain[3] == '_') plain.erase(3, 1);
   for (const std::string_view ending : {"IFNX", "IFX"}) {
-    if (plain.ends_with(ending)) plain.resize(plain.size() - ending.size());
+    if (plain.ends_with(ending)) plain.erase(plain.size() - ending.size());
   }
   return plain;
 }

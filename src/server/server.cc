@@ -103,6 +103,11 @@ Status Server::Start() {
   RETURN_IF_ERROR(BindCluster(config));
   RETURN_IF_ERROR(OpenSite(config));
   LogNotice("holdfast {} starts, pid {}", engine::kVersion, getpid());
+#ifndef __OPTIMIZE__
+  LogWarning(
+      "this server was built without optimization (QUICK=yes): it is several times slower, and "
+      "unfit for measurements and production; a plain `make` builds the usual one");
+#endif
   Result<std::unique_ptr<engine::Engine>> engine =
       engine::Engine::Open(config, &commands::Table(), &services_,
                            [this](const storage::Identity& identity, bool has_data) {

@@ -1,7 +1,6 @@
 #include "admin/info/metrics.h"
 
 #include <algorithm>
-#include <iterator>
 #include <map>
 #include <set>
 #include <utility>
@@ -112,15 +111,15 @@ class MetricsWriter {
  public:
   void Begin(std::string_view name, std::string_view type, std::string_view meaning) {
     name_ = name;
-    fmt::format_to(std::back_inserter(text_), "# HELP {} {}\n# TYPE {} {}\n", name, meaning, name,
-                   type);
+    text_ += fmt::format("# HELP {} {}\n# TYPE {} {}\n", name, meaning, name, type);
   }
   // `labels`: `cmd="get"`, or nothing. `suffix`: _bucket, _sum or _count.
   template <typename Number>
   void Add(std::string_view labels, const Number& value, std::string_view suffix = {}) {
     text_.append(name_).append(suffix);
     if (!labels.empty()) text_.append("{").append(labels).append("}");
-    fmt::format_to(std::back_inserter(text_), " {}\n", value);
+    // Not fmt::format_to, which would compile all of fmt's formatting into this folder.
+    text_ += fmt::format(" {}\n", value);
   }
   void Add(std::string_view labels, const Durations::Counts& counts) {
     uint64_t sum = 0;
