@@ -158,8 +158,12 @@ TEST_CASE("a port that doesn't answer times out") {
 
 TEST_CASE("an attempt may be given up, also inside its callback") {
   Server server;
-  { Attempt given_up(&server.loop, Loopback(server.port)); }
-  { Attempt malformed(&server.loop, "x"); }
+  {
+    Attempt given_up(&server.loop, Loopback(server.port));
+  }
+  {
+    Attempt malformed(&server.loop, "x");
+  }
   std::unique_ptr<Connector> connector;
   int calls = 0;
   connector = std::make_unique<Connector>(&server.loop, Loopback(server.port), 5000,
