@@ -2,11 +2,12 @@
 # Installs the packages of packages.txt that are missing, on Debian 12 and 13. On Ubuntu 24.04 it does the
 # same, untried.
 #
-#   deps/install.sh run     what building and running takes (the default)
-#   deps/install.sh deb     that and what `make deb` takes
-#   deps/install.sh tuned   that and what `make TUNED=yes` takes
-#   deps/install.sh test    that and what `make test` takes
-#   deps/install.sh bench   that and the peers of `make bench-cluster`
+#   deps/install.sh run         what building and running takes (the default)
+#   deps/install.sh deb         that and what `make deb` takes
+#   deps/install.sh tuned       that and what `make TUNED=yes` takes
+#   deps/install.sh test        that and what `make test` takes
+#   deps/install.sh test-full   that and what all other tests take
+#   deps/install.sh bench       that and the peers of `make bench-cluster`
 #
 # Asks nothing, starts no service, and does nothing at all when nothing is missing. Uses sudo when
 # it isn't run by root.
@@ -18,9 +19,10 @@ case $group in
   run) groups='run' ;;
   deb) groups='run deb' ;;
   tuned) groups='run tuned' ;;
-  test) groups='run deb tuned test' ;;
-  bench) groups='run deb tuned test bench' ;;
-  *) echo "usage: $0 [run|deb|tuned|test|bench]" >&2; exit 2 ;;
+  test) groups='run tuned test' ;;
+  test-full) groups='run deb tuned test full' ;;
+  bench) groups='run deb tuned test full bench' ;;
+  *) echo "usage: $0 [run|deb|tuned|test|test-full|bench]" >&2; exit 2 ;;
 esac
 
 release=other

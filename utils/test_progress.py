@@ -4,6 +4,7 @@ import hashlib
 import json
 import subprocess
 import threading
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,7 +27,8 @@ def sources_of(root: Path) -> str | None:
 class Result(NamedTuple):
     passed: int
     failed: int
-    unsteady: bool
+    skipped: int = 0
+    reasons: Sequence[str] = ()  # "NAME: REASON"; one may stand for several skipped tests
 
 
 class Progress:
@@ -47,10 +49,15 @@ class Progress:
     def note(self, step: str, result: Result) -> None:
         with self.lock:
             self.steps[step] = result
-            draft = self.file.with_suffix(".new")
-            draft.write_text(json.dumps({"sources": self.sources, "steps": self.steps}))
-            draft.replace(self.file)
+            self.save()
 
-    def forget(self) -> None:
-        self.steps = {}
-        self.file.unlink(missing_ok=True)
+    def forget(self, steps: Iterable[str]) -> None:
+        with self.lock:
+            for step in steps:
+                self.steps.pop(step, None)
+            self.save()
+
+    def save(self) -> None:
+        draft = self.file.with_suffix(".new")
+        draft.write_text(json.dumps({"sources": self.sources, "steps": self.steps}))
+        draft.replace(self.file)

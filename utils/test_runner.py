@@ -1,14 +1,14 @@
 """Runs groups of steps, counts their tests and says what failed. What the steps are: utils/test-all.
 
 Every step's output goes to build/test-logs; that of a failing step is also printed. Steps begin in
-their order, each when its share of the machine is free. Later builds, and groups that only compute, run
-beside them and get the processor time that they leave while they wait. A step that may be disturbed by
-what else the machine does runs once more at the end, alone, when it fails: if it passes then, it counts as
-passed, and the sum calls it UNSTEADY.
+their order, each when its share of the machine is free; a build takes the whole machine. A step runs once:
+a crash or a data race may show only once.
+
+A step counts its tests by a last line `N passed, N failed` or `N passed, N failed, N skipped`, and names
+what it has left out by lines `skipped NAME: REASON`.
 """
 
 import concurrent.futures
-import contextlib
 import os
 import re
 import signal
@@ -16,7 +16,6 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from fractions import Fraction
 from pathlib import Path
@@ -25,18 +24,21 @@ from test_progress import Progress, Result
 
 ROOT = Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build/test-logs"
-JOBS = os.cpu_count() or 1
+JOBS = int(subprocess.check_output([ROOT / "utils/processors"]))
 PRINTED_LINES = 400  # of a failing step; the log has everything
 PRINTED_FAILURES = 5
 LONGEST_STEPS = 8  # that the end names with their seconds
-LOWEST_PRIORITY = 19
+WHOLE_MACHINE = Fraction(1)
 
+# doctest's own "skipped" are the tests that another step runs. A test that skips itself is among its passed ones.
+DOCTEST_COUNT = re.compile(r"test cases:\s*\d+ \|\s*(?P<passed>\d+) passed \|\s*(?P<failed>\d+) failed")
 # What the step's last matching line says.
 COUNTS = [
-    re.compile(r"test cases:\s*\d+ \|\s*(?P<passed>\d+) passed \|\s*(?P<failed>\d+) failed"),
-    re.compile(r"^total: .*?(?P<passed>\d+) tests passed, (?P<failed>\d+) failed"),
-    re.compile(r"^(?P<passed>\d+) passed, (?P<failed>\d+) failed"),
+    DOCTEST_COUNT,
+    re.compile(r"^total: .*?(?P<passed>\d+) tests passed, (?P<failed>\d+) failed(?:, (?P<skipped>\d+) skipped)?"),
+    re.compile(r"^(?P<passed>\d+) passed, (?P<failed>\d+) failed(?:, (?P<skipped>\d+) skipped)?"),
 ]
+SKIPPED = re.compile(r"^skipped +(\S.*: .+)")
 
 # What doctest, the scripts, Redis's suite and the sanitizers say of a failure.
 FAILURE = re.compile(r"ERROR: |FAILED|^Traceback|^\w*Error: |^    - |WARNING: ThreadSanitizer|runtime error:")
@@ -55,8 +57,6 @@ class Step:
     command: list[str]
     timeout_s: int = 600
     environment: dict[str, str] = field(default_factory=dict)
-    # Real processes that share the machine: a failure may come from what runs beside it.
-    once_more: bool = False
 
 
 @dataclass
@@ -66,20 +66,17 @@ class Group:
     jobs: int = 1  # so many of its steps take the whole machine
     # Without it the steps of the group have nothing to run.
     prerequisite: Step | None = None
-    # Nothing in it depends on time: it runs beside the later groups, at the lowest priority.
-    background: bool = False
 
 
 @dataclass
 class Outcome:
-    passed: int
-    failed: int
-    seconds: float
+    result: Result
+    seconds: float = 0
     cpu_seconds: float = 0
 
 
 class Shares:
-    """What running steps take of the machine, which is 1."""
+    """What running steps take of the machine."""
 
     def __init__(self) -> None:
         self.taken = Fraction(0)
@@ -87,7 +84,7 @@ class Shares:
 
     def take(self, share: Fraction) -> None:
         with self.changed:
-            self.changed.wait_for(lambda: self.taken + share <= 1)
+            self.changed.wait_for(lambda: self.taken + share <= WHOLE_MACHINE)
             self.taken += share
 
     def give(self, share: Fraction) -> None:
@@ -98,95 +95,58 @@ class Shares:
 
 class Runner:
     def __init__(self, jobs: int = JOBS, progress: Progress | None = None) -> None:
-        """The steps that `progress` knows don't run again, but for the second try that some have."""
+        """The steps that `progress` knows don't run again."""
         self.jobs = jobs
         self.progress = progress
         self.earlier = dict(progress.steps) if progress else {}
         self.outcomes: dict[str, Outcome] = {}
-        self.unsteady: list[str] = []
         self.digest: list[str] = []  # what failed, in few lines
         self.lock = threading.Lock()
-        self.is_building = False  # two makes must not work on the same files
-        self.build_ended = threading.Condition()
+        self.shares = Shares()
         self.stopped = False
         self.processes: set[subprocess.Popen] = set()
         self.began = time.monotonic()
 
     @property
     def passed(self) -> int:
-        return sum(outcome.passed for outcome in self.outcomes.values())
+        return sum(outcome.result.passed for outcome in self.outcomes.values())
 
     @property
     def failed(self) -> int:
-        return sum(outcome.failed for outcome in self.outcomes.values())
+        return sum(outcome.result.failed for outcome in self.outcomes.values())
+
+    @property
+    def skipped(self) -> int:
+        return sum(outcome.result.skipped for outcome in self.outcomes.values())
 
     def run_groups(self, groups: list[Group]) -> None:
-        foreground = [group for group in groups if not group.background]
-        background = [group for group in groups if group.background]
-        builds = [group.prerequisite for group in foreground if group.prerequisite and self.steps_left(group)]
-        # The first build has the machine to itself, since most steps wait for it.
-        if builds:
-            self.build(builds[0])
-
-        def compute() -> None:
-            for step in builds[1:]:
-                self.build(step, background=True)
-            self.run_in_order(background)
-
-        with self.pool(1) as beside:
-            computing = beside.submit(compute)
-            self.run_in_order(foreground)
-            computing.result()
-        for group in groups:
-            for step in group.steps:
-                failed = step.name in self.outcomes and self.outcomes[step.name].failed
-                if failed and step.once_more and (not group.prerequisite or self.build(group.prerequisite)):
-                    self.run_again(step)
-
-    @contextlib.contextmanager
-    def pool(self, jobs: int) -> Iterator[concurrent.futures.Executor]:
-        """Its end waits for the threads, so an interrupt ends their steps first."""
-        with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        with concurrent.futures.ThreadPoolExecutor(self.jobs) as pool:
             try:
-                yield pool
+                begun = []
+                for group in groups:
+                    share = Fraction(1, min(group.jobs, self.jobs))
+                    for step in self.steps_to_run(group):
+                        self.shares.take(share)
+                        begun.append(pool.submit(self.run_with_share, step, share))
+                for each in begun:
+                    each.result()
             except BaseException:
+                # The pool's end waits for its threads, so an interrupt ends their steps first.
                 self.stop()
                 raise
 
-    def run_in_order(self, groups: list[Group]) -> None:
-        shares = Shares()
-
-        def run_with(step: Step, share: Fraction, background: bool) -> None:
-            try:
-                self.run(step, background)
-                self.note(step)
-            finally:
-                shares.give(share)
-
-        with self.pool(self.jobs) as pool:
-            begun = []
-            for group in groups:
-                share = Fraction(1, min(group.jobs, self.jobs))
-                for step in self.steps_to_run(group):
-                    shares.take(share)
-                    begun.append(pool.submit(run_with, step, share, group.background))
-            for each in begun:
-                each.result()
-
-    def steps_left(self, group: Group) -> list[Step]:
-        return [step for step in group.steps if step.name not in self.earlier]
-
-    def note(self, step: Step) -> None:
-        """A step that an interrupt has ended has no result."""
-        if self.progress and not self.stopped:
-            outcome = self.outcomes[step.name]
-            self.progress.note(step.name, Result(outcome.passed, outcome.failed, step.name in self.unsteady))
+    def run_with_share(self, step: Step, share: Fraction) -> None:
+        try:
+            self.run(step)
+            # A step that an interrupt has ended has no result.
+            if self.progress and not self.stopped:
+                self.progress.note(step.name, self.outcomes[step.name].result)
+        finally:
+            self.shares.give(share)
 
     def take_over(self, step: Step, result: Result) -> None:
         """The result of an earlier run."""
-        self.outcomes[step.name] = Outcome(result.passed, result.failed, 0)
-        if result.unsteady:
-            self.unsteady.append(step.name)
+        self.outcomes[step.name] = Outcome(result)
         if result.failed:
             self.digest.append(f"{step.name}: failed in an earlier run; see build/test-logs/{step.name}.log")
 
@@ -194,69 +154,60 @@ class Runner:
         """Builds what they need."""
         if not group.steps:
             # Tests that were lost must not look like tests that passed.
-            self.outcomes[group.name] = Outcome(0, 1, 0)
+            self.outcomes[group.name] = Outcome(Result(0, 1))
             self.say(f"FAILED   {group.name}: there is nothing to run")
             return []
         for step in group.steps:
             if step.name in self.earlier:
                 self.take_over(step, self.earlier[step.name])
-        steps = self.steps_left(group)
-        if steps and group.prerequisite and not self.build(group.prerequisite, group.background):
-            self.outcomes[f"{group.name} (not built)"] = Outcome(0, len(steps), 0)
+        steps = [step for step in group.steps if step.name not in self.earlier]
+        if steps and group.prerequisite and not self.build(group.prerequisite):
+            self.outcomes.update({step.name: Outcome(Result(0, 1)) for step in steps})
             self.say(f"FAILED   {group.name}: not built, so {len(steps)} steps can't run")
             return []
         return steps
 
-    def build(self, step: Step, background: bool = False) -> bool:
+    def build(self, step: Step) -> bool:
         """Several groups may share a build, which runs once."""
-        with self.build_ended:
-            self.build_ended.wait_for(lambda: step.name in self.outcomes or not self.is_building)
-            if step.name in self.outcomes:
-                return self.outcomes[step.name].failed == 0
-            self.is_building = True
-        try:
-            return self.run(step, background)
-        finally:
-            with self.build_ended:
-                self.is_building = False
-                self.build_ended.notify_all()
-
-    def run_again(self, step: Step) -> None:
-        first = LOGS / f"{step.name}.log"
-        first.replace(first.with_suffix(".first.log"))
-        if self.run(step):
-            self.unsteady.append(step.name)
-            self.note(step)
+        if step.name not in self.outcomes:
+            self.shares.take(WHOLE_MACHINE)
+            try:
+                self.run(step)
+            finally:
+                self.shares.give(WHOLE_MACHINE)
+        return self.outcomes[step.name].result.failed == 0
 
     def say(self, text: str) -> None:
         minutes, seconds = divmod(int(time.monotonic() - self.began), 60)
         print(f"{minutes:3}:{seconds:02}  {text}", flush=True)
 
-    def run(self, step: Step, background: bool = False) -> bool:
+    def run(self, step: Step) -> None:
         if self.stopped:
-            return False
+            return
         log = LOGS / f"{step.name}.log"
         started = time.monotonic()
         self.say(f"run      {step.name}")
-        code, cpu_seconds = self.execute(step, log, background)
+        code, cpu_seconds = self.execute(step, log)
         seconds = time.monotonic() - started
         lines = log.read_text(errors="replace").splitlines()
-        passed, failed = count(lines, code)
+        result = count(lines, code)
         with self.lock:
-            self.outcomes[step.name] = Outcome(passed, failed, seconds, cpu_seconds)
-            self.digest = [line for line in self.digest if not line.startswith(f"{step.name}: ")]
-            if failed == 0:
-                self.say(f"ok       {step.name}: {passed} passed, {seconds:.0f} s, {cpu_seconds:.0f} s of CPU time")
-                return True
-            self.say(f"FAILED   {step.name}: {passed} passed, {failed} failed, {seconds:.0f} s")
-            self.print_failure(step, code, lines)
-            return False
+            self.outcomes[step.name] = Outcome(result, seconds, cpu_seconds)
+            if result.failed:
+                self.say(f"FAILED   {step.name}: {result.passed} passed, {result.failed} failed, {seconds:.0f} s")
+                self.print_failure(step, code, lines)
+                return
+            word = "ok" if result.passed else "skipped"
+            skipped = f", {result.skipped} skipped" if result.skipped else ""
+            self.say(f"{word:<8} {step.name}: {result.passed} passed{skipped}, {seconds:.0f} s, {cpu_seconds:.0f} s of CPU time")
 
     def print_failure(self, step: Step, code: int, lines: list[str]) -> None:
         print(f"        $ {' '.join(step.command)}   (exit code {code})")
         # First what failed, should somebody cut the rest.
         failures = [i for i, line in enumerate(lines) if FAILURE.search(line)][:PRINTED_FAILURES]
         self.digest.append(f"{step.name}: exit code {code}")
+        if code == 0 and not failures:
+            self.digest.append(f"{step.name}:     it has tested nothing, or has skipped tests without a reason")
         for at in failures:
             # The next lines often name the cause.
             self.digest += [f"{step.name}:     {line[:200]}" for line in lines[at : at + 3]]
@@ -270,16 +221,16 @@ class Runner:
             print(f"        | {line}")
         sys.stdout.flush()
 
-    def execute(self, step: Step, log: Path, background: bool) -> tuple[int, float]:
+    def execute(self, step: Step, log: Path) -> tuple[int, float]:
         """Runs the step in a process group of its own, which ends with it. Returns exit code and CPU time."""
         environment = {**os.environ, **SANITIZER_OPTIONS, **step.environment}
         # What this make was called with must not reach the builds.
-        for name in ("MAKEFLAGS", "MAKELEVEL", "MFLAGS", "MODE", "ARGS"):
+        for name in ("MAKEFLAGS", "MAKELEVEL", "MFLAGS", "MODE", "ARGS", "QUICK"):
             environment.pop(name, None)
         with log.open("w") as out:
             try:
                 process = subprocess.Popen(
-                    ["nice", "-n", str(LOWEST_PRIORITY), *step.command] if background else step.command,
+                    step.command,
                     cwd=ROOT,
                     env=environment,
                     stdin=subprocess.DEVNULL,
@@ -293,10 +244,6 @@ class Runner:
             self.processes.add(process)
             if self.stopped:
                 kill_group(process)
-            if background:
-                # Where Linux divides time among sessions first, `nice` counts only within one: see sched(7).
-                with contextlib.suppress(OSError):
-                    Path(f"/proc/{process.pid}/autogroup").write_text(str(LOWEST_PRIORITY))
             started = time.monotonic()
             deadline = threading.Timer(step.timeout_s, kill_group, [process])
             deadline.start()
@@ -318,7 +265,7 @@ class Runner:
             kill_group(process)
 
     def print_sum(self) -> None:
-        """The last line is `N passed, N failed`."""
+        """The last line is `N passed, N failed, N skipped`."""
         if self.digest:
             # Again, where a record of the output's end has them.
             print("what failed:")
@@ -327,9 +274,10 @@ class Runner:
         print("longest: " + ", ".join(f"{name} {outcome.seconds:.0f} s" for name, outcome in longest))
         cpu_minutes = sum(outcome.cpu_seconds for outcome in self.outcomes.values()) / 60
         print(f"{(time.monotonic() - self.began) / 60:.1f} minutes, {cpu_minutes:.1f} of CPU time; logs are in build/test-logs")
-        for name in self.unsteady:
-            print(f"UNSTEADY {name}: failed, then passed alone; see build/test-logs/{name}.first.log")
-        print(f"{self.passed} passed, {self.failed} failed", flush=True)
+        for name, outcome in self.outcomes.items():
+            for reason in outcome.result.reasons:
+                print(f"skipped  {name}: {reason}")
+        print(f"{self.passed} passed, {self.failed} failed, {self.skipped} skipped", flush=True)
 
 
 def kill_group(process: subprocess.Popen) -> None:
@@ -340,14 +288,20 @@ def kill_group(process: subprocess.Popen) -> None:
         pass
 
 
-def count(lines: list[str], code: int) -> tuple[int, int]:
-    """What passed and failed in a step with this output and exit code."""
-    for line in reversed(lines):
-        match = next((m for m in (pattern.search(line) for pattern in COUNTS) if m), None)
-        if match:
-            passed, failed = int(match["passed"]), int(match["failed"])
-            # A crash behind the sum is a failure, and so is a run in which nothing was tested.
-            if code != 0 and failed == 0 or passed + failed == 0:
-                failed = 1
-            return passed, failed
-    return (1, 0) if code == 0 else (0, 1)
+def count(lines: list[str], code: int) -> Result:
+    """The result of a step with this output and exit code."""
+    reasons = [match[1] for line in lines if (match := SKIPPED.match(line))]
+    sums = (match for line in reversed(lines) for pattern in COUNTS if (match := pattern.search(line)))
+    last = next(sums, None)
+    if last is None:
+        return Result(int(code == 0 and not reasons), int(code != 0), len(reasons), reasons)
+    passed, failed = int(last["passed"]), int(last["failed"])
+    skipped = int(last.groupdict().get("skipped") or len(reasons))
+    if last.re is DOCTEST_COUNT:
+        passed -= skipped
+    has_crashed = code != 0
+    has_done_nothing = passed + skipped == 0
+    lacks_reasons = skipped > 0 and not reasons
+    if failed == 0 and (has_crashed or has_done_nothing or lacks_reasons):
+        failed = 1
+    return Result(passed, failed, skipped, reasons)

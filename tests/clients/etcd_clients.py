@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Real clients of etcd, and the requests of programs that Debian doesn't have, at the followers of a cluster.
 
-That of Node.js needs what tests/clients/run has installed (`make test`). Those in Go are long, because the
+That of Node.js needs what tests/clients/run has installed (`make test-full`). Those in Go are long, because the
 first compilation of etcd's client takes a minute."""
 
 import base64

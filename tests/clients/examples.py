@@ -2,7 +2,7 @@
 """The examples of both libraries in utils/clients, at once and on the same data, while the leader of
 a cluster is killed again and again. Their own processes are killed as well where they may be.
 
-They need what tests/clients/run has installed (`make test`)."""
+They need what tests/clients/run has installed (`make test-full`)."""
 
 import collections
 import concurrent.futures

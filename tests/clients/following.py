@@ -2,7 +2,7 @@
 """Histories from both libraries in utils/clients: the programs of docs/history.md, and followers whose
 nodes are lost.
 
-They need what tests/clients/run has installed (`make test`)."""
+They need what tests/clients/run has installed (`make test-full`)."""
 
 import json
 import re

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Access control: users of one node and of three, and that no secret gets anywhere."""
 
+# size: quick
 # also under: asan tsan
 
 import hashlib

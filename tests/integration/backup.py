@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Backups of a server that goes on, and new nodes from them."""
 
+# long tests: faults
 # also under: asan tsan
 
 import contextlib
@@ -17,7 +18,7 @@ import server_faults
 import slots
 from backups import restore, run, take
 from encrypted import TlsServer, certificates, flags
-from harness import BINARY, ReplyError, Server, clean_environment, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
+from harness import BINARY, ReplyError, Server, clean_environment, equal, long, main, ports, refused_start, sanitized, scaled, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, others, voters
 from redis_servers import content, fill, import_data
 from resp import Client
@@ -230,6 +231,7 @@ def snapshot_files_are_of_one_moment():
     while_writing([server], 6, 8, save, bring_in)
 
 
+@sanitized
 @long
 @test
 def a_backup_has_all_of_a_script_or_nothing():

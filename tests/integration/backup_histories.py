@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Backups and logs where a history was given up, or where the time of a change is hard to tell."""
 
+# long tests: faults
+
 import os
 import shutil
 import time

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Backups that are brought to a later moment by the log."""
 
+# long tests: faults
 # also under: asan
 
 import os

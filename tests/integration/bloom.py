@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Bloom filters: their commands, their bits beside a model, and their ways through log, store, nodes and files."""
 
-# also under: asan tsan
+# also under: asan
 
 import math
 import random

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A command that keeps a core's loop busy for longer than the others wait for a leader."""
+# long tests: faults
 # also under: tsan
 
 import functools
@@ -7,7 +8,7 @@ import threading
 import time
 import timeit
 
-from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, SLOWNESS, Server, equal, long, main, sanitized, scaled, test, wait_for
 from loop_time import loop_clock
 from nodes import cluster, leader_of, others, raft
 
@@ -74,6 +75,7 @@ def P23_busy_followers_are_not_taken_for_dead():
         equal(raft(leader)["term"], term)
 
 
+@sanitized
 @long
 @test
 def P23_a_loop_that_stands_still_loses_its_place():

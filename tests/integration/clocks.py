@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """A wall clock that is set to another time while its node runs."""
 
+# long tests: faults
+
 import struct
 import time
 

@@ -1,6 +1,10 @@
 #!/usr/bin/env python3
 """Three nodes as one server: any node takes any command, and one may go away at any time."""
 
+# long tests: faults
+
+# size: quick
+
 import contextlib
 import os
 import resource

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Values that left memory (resident-memory): every way to ask for them, order, waiting, restarts."""
 
+# long tests: faults
 # also under: asan tsan
 
 import os
@@ -10,7 +11,7 @@ import threading
 
 import nodes
 import slots
-from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for
+from harness import Server, equal, long, main, sanitized, scaled, temp_dir, test, wait_for
 from models import Model, check_cold
 from resp import Client, encode
 
@@ -76,6 +77,7 @@ class Strings(Model):
         equal(client("PERSIST", key), int(bool(value)))
 
 
+@sanitized
 @long
 @test
 def strings_leave_memory_and_come_back():

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Requests over several partitions in a cluster, by clients of any node: leaders are colocated for them."""
 
+# long tests: faults
 # also under: tsan asan
 
 import contextlib

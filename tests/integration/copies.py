@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Large copies, of which the store makes only so many at a time: the others wait, and hold up nobody."""
 
+# long tests: faults
 # also under: tsan
 
 import nodes

@@ -2,6 +2,8 @@
 """kill -9 at any moment: every acknowledged write is there after the next start, every other one fully
 or not at all, and revisions, fencing tokens and sequences never go back."""
 
+# size: quick
+# long tests: faults
 # also under: asan tsan
 
 import random
@@ -10,7 +12,7 @@ import time
 import crash_model
 from crash_load import DATABASES, TAGS, Connection, Generator, now_ms, run_load
 from crash_model import Mismatch, Object, Operation, Window, check_connection
-from harness import IS_REDIS, Server, equal, long, main, scaled, temp_dir, test
+from harness import IS_REDIS, Server, equal, long, main, sanitized, scaled, temp_dir, test
 
 CONNECTIONS = 4
 WITNESS_DB = 15
@@ -248,6 +250,7 @@ def eight_partitions_on_two_cores():
     run_rounds(40, 8, [2])
 
 
+@sanitized
 @long
 @test(600)
 def another_number_of_cores_at_each_start():

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """A disk without room, and a process with few descriptors."""
 
+# long tests: faults
+
 import random
 import time
 from pathlib import Path

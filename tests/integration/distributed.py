@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Distributed transactions: requests over partitions whose leaders are on several nodes, and stay there."""
 
+# long tests: faults
 # also under: tsan asan
 
 import contextlib

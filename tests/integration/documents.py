@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """What README.md and docs show is what the server does: their console sessions and Python examples."""
 
+# size: quick
+
 import re
 import subprocess
 import time

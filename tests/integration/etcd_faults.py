@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The causes of etcd's known faults, provoked here. Names begin with the numbers of its issues (docs/pitfalls.md)."""
 
-# also under: tsan asan
+# also under: asan
 
 import contextlib
 import http.client

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The etcd port: watches, leases, locks, users, limits, and what it shares with Redis clients."""
 
+# size: quick
 # also under: tsan asan
 
 import contextlib

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The raft_term of the etcd port never falls: Patroni refuses a node that tells a lower one than it has seen."""
 
-# also under: tsan asan
+# also under: asan
 
 from backups import recovered, restore, take
 from etcd_json import Etcd, etcd_cluster, etcd_of, etcd_server, until_done

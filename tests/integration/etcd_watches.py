@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Where a watch of etcd may begin, and what doesn't end it."""
 
-# also under: asan tsan
+# also under: asan
 
 from backups import restore, take
 from etcd_json import etcd_of, etcd_server, revision

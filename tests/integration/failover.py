@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A leader whose process has ended is replaced without an election timeout."""
 
+# size: quick
 # also under: asan tsan
 
 import time

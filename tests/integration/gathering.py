@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Requests that need one leader take only the partitions that they need, and for no longer than that."""
 
-# also under: asan tsan
+# long tests: faults
+# also under: asan
 
 import time
 

@@ -2,6 +2,7 @@
 """Leaders that go: by CLUSTER TRANSFER, and because their node ends. Clients notice nothing but, at most, the end of
 their connection between two requests."""
 
+# long tests: faults
 # also under: asan tsan
 
 import contextlib

@@ -1,7 +1,7 @@
 """What all integration tests stand on: servers of their own on free ports, and the run of the tests.
 
 A file of tests is executable, registers functions by @test and ends with harness.main(). It tests the
-binary that $HOLDFAST names (default build/holdfast). A test that needs something to happen waits
+binary that $HOLDFAST names (default build/holdfast); tests/README.md says how it chooses its size. A test that needs something to happen waits
 for that condition, with a deadline: wait_for(). A fixed sleep is fit only to let time pass, or to show that
 nothing happens meanwhile.
 
@@ -395,6 +395,7 @@ def refused_start(arguments: list[str], environment: dict[str, str] | None = Non
 
 _tests: list[tuple[str, object, float]] = []
 _long: set[str] = set()
+_sanitized: set[str] = set()
 _skipped_parts: dict[str, str] = {}  # of the running test, with their reasons
 
 
@@ -411,8 +412,14 @@ def test(argument):
 
 
 def long(function):
-    """Above @test: takes over 10 s, so that `make test-long` runs it, and `make test` doesn't."""
+    """Above @test: takes over 10 s, so that only the long targets run it."""
     _long.add(function.__name__)
+    return function
+
+
+def sanitized(function):
+    """Above @long: runs under its file's sanitizers too, as the short tests do."""
+    _sanitized.add(function.__name__)
     return function
 
 
@@ -518,12 +525,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Runs the tests of this file.")
     parser.add_argument("only", nargs="*", help="parts of names of tests; default all")
     parser.add_argument("--list", action="store_true", help="show the names, run nothing")
-    parser.add_argument("--which", choices=["all", "short", "long"], default="all", help="those marked @long, or the others")
+    parser.add_argument("--which", choices=["all", "short", "long", "sanitized"], default="all",
+                        help="long: those marked @long; short: the others; sanitized: short, and those marked @sanitized")
     parser.add_argument("--seed", type=int, help="of the random choices; default a new one, printed")
     options = parser.parse_args()
     chosen = [t for t in _tests if not options.only or any(part in t[0] for part in options.only)]
-    if options.which != "all":
-        chosen = [t for t in chosen if (t[0] in _long) == (options.which == "long")]
+    names = {name for name, _, _ in _tests}
+    left_out = {"all": set(), "short": _long, "long": names - _long, "sanitized": _long - _sanitized}[options.which]
+    chosen = [t for t in chosen if t[0] not in left_out]
     if options.list:
         print("\n".join(name for name, _, _ in chosen))
         return
@@ -560,5 +569,6 @@ def main() -> None:
 
 __all__ = [
     "BINARY", "Client", "Closed", "IS_REDIS", "PATIENCE", "ReplyError", "SANITIZER", "SLOWNESS", "Server", "equal",
-    "long", "main", "pause", "ports", "refused_start", "scaled", "skip", "skip_part", "temp_dir", "test", "wait_for",
+    "long", "main", "pause", "ports", "refused_start", "sanitized", "scaled", "skip", "skip_part", "temp_dir", "test",
+    "wait_for",
 ]  # fmt: skip

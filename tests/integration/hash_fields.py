@@ -2,7 +2,7 @@
 """Fields of hashes that expire (HEXPIRE and its kin): what they answer, and that each field goes on time and for good.
 Replies and error texts are those of Redis 8.0."""
 
-# also under: asan tsan
+# also under: asan
 
 import time
 

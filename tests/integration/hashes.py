@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Hashes: every command against a dictionary, with restarts and failovers in between."""
 
-# also under: asan tsan
+# also under: asan
 
 import nodes
 from harness import Server, equal, long, main, scaled, test, wait_for

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Histories on one node: HISTORY, RANGE, REVISION, GETREV of the past, IFREV, and what they refuse."""
 
+# size: quick
 # also under: asan tsan
 
 import random

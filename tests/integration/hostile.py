@@ -13,7 +13,7 @@ import threading
 
 from encrypted import TlsServer, certificates, client_hello, context
 from harness import (
-    IS_REDIS, SANITIZER, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, ports, scaled, test, wait_for,
+    IS_REDIS, SANITIZER, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, ports, sanitized, scaled, test, wait_for,
 )  # fmt: skip
 from resp import encode
 
@@ -128,6 +128,7 @@ def weather(server: Server, steady: Client, attack, times: int) -> None:
     )
 
 
+@sanitized
 @long
 @test
 def a_storm_of_plain_connections():

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The HTTP port: health checks, and what it does with bad requests."""
 
+# size: quick
 # also under: asan tsan
 
 import contextlib

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A database in memory with several leaders, and with leaders that change."""
 
-# also under: tsan asan
+# also under: asan
 
 import random
 

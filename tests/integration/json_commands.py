@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """JSON.*: texts, paths, replies in both protocols, errors and limits."""
 
+# size: quick
 # also under: asan
 
 import json

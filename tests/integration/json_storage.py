@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """JSON documents on their ways: log and store, other nodes, backups, and Redis's files and stream."""
 
-# also under: asan tsan
+# also under: asan
 
 import struct
 

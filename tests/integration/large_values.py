@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Values of many megabytes: memory at a start, and nodes that get them in a snapshot."""
 
+# long tests: faults
+
 import contextlib
 import os
 import random

@@ -2,6 +2,7 @@
 """Bad input and limits: every one ends in Redis's error or a closed connection, never in a crash, a
 leak or a buffer without bound, and other clients don't notice."""
 
+# size: quick
 # also under: asan tsan
 
 import resource

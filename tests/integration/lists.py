@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Lists: every command against a list, with restarts and failovers in between; those that wait."""
 
-# also under: asan tsan
+# also under: asan
 
 import threading
 

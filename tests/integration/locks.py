@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Locks: who gets one, with which token, in which order, and what ends a wait."""
 
+# size: quick
 # also under: asan tsan
 
 import random

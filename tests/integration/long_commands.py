@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Commands that take long: others run meanwhile, and nobody can see it."""
 
+# long tests: faults
 # also under: asan tsan
 
 import random
 import threading
 import time
 
-from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for, working
+from harness import PATIENCE, SLOWNESS, Server, equal, long, main, sanitized, scaled, test, wait_for, working
 from loop_time import loop_clock
 from nodes import cluster, hand_over, leader_of, others, raft
 from resp import Client
@@ -319,6 +320,7 @@ def nobody_sees_half_of_a_change():
     half_of_a_change(Server(partitions=1), rounds=30)
 
 
+@sanitized
 @long
 @test
 def nobody_sees_half_of_one_over_partitions():
@@ -401,6 +403,7 @@ def one_client_gets_its_replies_in_order():
                     equal(replies[6], 20_000)
 
 
+@sanitized
 @long
 @test
 def a_change_of_leader_in_between():
@@ -453,6 +456,7 @@ def a_node_that_leads_no_more_ends_what_it_was_making():
         c("FLUSHALL")  # so that the stores needn't have it at the end
 
 
+@sanitized
 @long
 @test
 def clients_that_leave():

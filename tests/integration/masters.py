@@ -2,7 +2,7 @@
 """The masters and replicas that clients for Redis Cluster are told of, when leaders are several, move
 or are removed. Ordinary clients come from the same host as the same user, and must lose nothing."""
 
-# also under: asan tsan
+# also under: asan
 
 from harness import Client, Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, node_id, paused, raft, spread_leaders

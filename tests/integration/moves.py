@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """CLUSTER MOVE between nodes: what got OK is carried out, whatever comes beside it."""
 
+# long tests: faults
 # also under: asan
 
 import random

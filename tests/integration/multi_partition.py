@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Requests over several partitions, and partitions on several cores: same answers, same order."""
 
+# size: quick
+# long tests: faults
 # also under: asan tsan
 
 import random
@@ -9,7 +11,7 @@ import threading
 import time
 
 import slots
-from harness import Closed, Server, equal, long, main, ports, scaled, test, wait_for
+from harness import Closed, Server, equal, long, main, ports, sanitized, scaled, test, wait_for
 from resp import encode
 from web import get
 
@@ -179,6 +181,7 @@ def scan_does_not_see_what_is_asked_for_after_it():
             equal((empty, found), ([b"0", []], [b"0", [key.encode()]]))
 
 
+@sanitized
 @long
 @test
 def scan_while_others_write():
@@ -761,6 +764,7 @@ def clients_of_all_cores():
         client.close()
 
 
+@sanitized
 @long
 @test
 def a_client_that_moves_to_another_core_holds_up_nobody():

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What commands have learned since Redis 7.0; and what a client may hold back."""
 
+# size: quick
 # also under: asan
 
 import time

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """ONCE: a request that comes again changes nothing more and is answered the same, whatever happened meanwhile."""
 
+# size: quick
+# long tests: faults
 # also under: asan tsan
 
 import contextlib

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Partitions that live on some of the nodes: moves, replacements, and nodes without a copy."""
 
+# long tests: faults
 # also under: tsan asan
 
 import random

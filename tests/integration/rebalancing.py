@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What the rebalancer learns from requests, and how it says that it is done."""
 
-# also under: tsan
+# long tests: faults
 
 from distributed_loads import count_distributed
 from harness import SANITIZER, equal, long, main, test, wait_for, working

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """A majority that is lost for good: what is left becomes a new cluster, and no number comes twice."""
 
+# long tests: faults
+
 import os
 import shutil
 import subprocess

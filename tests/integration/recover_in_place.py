@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Survivors become a new cluster where they are, and a backup goes into several nodes."""
 
-# also under: asan tsan
+# long tests: faults
+# also under: asan
 
 import random
 import re

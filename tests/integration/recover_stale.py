@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Recoveries of nodes whose partitions are of different times."""
 
+# long tests: faults
+
 import contextlib
 import os
 import shutil

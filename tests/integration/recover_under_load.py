@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Two of five nodes are lost for good, again and again, amid writes, splits and moves. Only what the report says is lost."""
 
+# long tests: faults
+
 import contextlib
 import itertools
 import random

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Damaged stores are found and replaced from the other copies, and copies are compared."""
 
+# long tests: faults
 # also under: asan tsan
 
 import contextlib

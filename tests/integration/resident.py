@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """resident-memory holds: at a start, beside maxmemory, for large values in use, and for lists that exceed it."""
 
+# long tests: faults
 # also under: asan tsan
 
 import random

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Scripts: EVAL, EVALSHA and SCRIPT on one node with several cores and partitions, and on three nodes."""
 
+# size: quick
 # also under: asan tsan
 
 import hashlib

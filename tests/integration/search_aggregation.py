@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """FT.AGGREGATE, its cursors and an index's FILTER, as far as search_model.py doesn't cover them."""
 
-# also under: asan tsan
+# also under: asan
 
 import random
 import time

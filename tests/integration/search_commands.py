@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """FT.* and IFNONE at one node: replies, errors, limits, rights, and searches that take long."""
 
+# size: quick
 # also under: asan tsan
 
 from distributed_loads import transaction

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """TEXT and VECTOR fields, as far as search_model.py doesn't cover them."""
 
-# also under: asan tsan
+# also under: asan
 
 import json
 import math

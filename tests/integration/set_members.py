@@ -2,7 +2,7 @@
 """Members of sets that expire (SEXPIRE and its kin, SADDEX), as redis.io describes them for Redis 8.12: what they answer,
 and that each member goes on time and for good, whatever else is done with its set."""
 
-# also under: asan tsan
+# also under: asan
 
 import time
 

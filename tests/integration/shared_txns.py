@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Requests share distributed transactions, and each behaves as if it had run alone."""
 
+# long tests: faults
 # also under: tsan asan
 
 import itertools

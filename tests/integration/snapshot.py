@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Nodes that the log can't help any more get the state as a snapshot."""
 
+# long tests: faults
+
 import os
 import random
 import signal

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Partitions are split, merged and moved while everything else goes on."""
 
+# long tests: faults
 # also under: asan tsan
 
 import random
@@ -8,7 +9,7 @@ import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from distributed_loads import wait_blocked
-from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for, working
+from harness import Server, equal, long, main, sanitized, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, members, node, node_id, others, spread_leaders
 from placed import placed, places
 from redis_servers import Redis, content, fill
@@ -345,6 +346,7 @@ def nor_with_leaders_apart():
     under_load(nodes, scaled(100), watches=False)  # a merge moves a leader, which ends them
 
 
+@sanitized
 @long
 @test(400)
 def a_kill_at_any_moment_loses_nothing():

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Splits and merges beside nodes that are late, away, lost or short of room."""
 
+# long tests: faults
+
 import random
 import re
 import resource

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Standby zones, and zones that never lead (docs/standby.md)."""
 
-# also under: asan tsan
+# long tests: faults
+# also under: asan
 
 import collections
 import contextlib

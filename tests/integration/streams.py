@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Streams: every command against a model, with restarts and failovers in between; consumer groups."""
 
-# also under: asan tsan
+# also under: asan
 
 import random
 import re

@@ -4,6 +4,7 @@
 A small request-changes-limit makes any command fail so. A CHECK that fails while a command runs takes the same way.
 """
 
+# long tests: faults
 # also under: asan tsan
 
 import os

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from encrypted import TlsServer, certificates, client_hello, context, flags
 from harness import (
-    PATIENCE, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, ports, refused_start, scaled, temp_dir,
+    PATIENCE, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, ports, refused_start, sanitized, scaled, temp_dir,
     test, wait_for,
 )  # fmt: skip
 from nodes import cluster, leader_of, members, node, others, voters
@@ -491,6 +491,7 @@ def joins_in_vain(first: Server, reason: str, **options) -> None:
     assert members(first, len(first.cluster_nodes)), "somebody joined"
 
 
+@sanitized
 @long
 @test
 def a_cluster_whose_links_are_encrypted():

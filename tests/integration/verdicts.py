@@ -4,6 +4,7 @@
 Each test runs a small file of tests in a process of its own, and reads the verdict. Reports are written into
 the log from here, so that no sanitizer is needed.
 """
+
 # size: quick
 
 import os

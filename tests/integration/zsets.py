@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Sorted sets and geo: every command against a dictionary, with restarts and failovers in between."""
 
-# also under: asan tsan
+# also under: asan
 
 import math
 import random

@@ -3,7 +3,7 @@
 
     tests/torture/self_test.py
 
-Prints `N passed, N failed`. Namespaces are tested where the machine allows them.
+Prints `N passed, N failed, N skipped`. Namespaces are tested where the machine allows them.
 """
 
 import functools
@@ -632,7 +632,7 @@ class HarnessTest(unittest.TestCase):
             result = subprocess.run([*command, "--minimum", "1000000"], capture_output=True, text=True, env=environment)
         self.assertEqual(result.returncode, 1, result.stdout)
         self.assertIn("void: only", result.stdout)
-        self.assertEqual(result.stdout.count("is repeated"), run.MAX_VOID_ROUNDS, result.stdout)
+        self.assertEqual(result.stdout.count("another is added"), run.MAX_VOID_ROUNDS, result.stdout)
 
 
 class ClusterTest(unittest.TestCase):
@@ -703,7 +703,10 @@ def main() -> int:
     suite = unittest.defaultTestLoader.loadTestsFromModule(sys.modules[__name__])
     result = unittest.TextTestRunner(stream=sys.stdout, verbosity=2).run(suite)
     failed = len(result.failures) + len(result.errors)
-    print(f"{result.testsRun - failed - len(result.skipped)} passed, {failed} failed")
+    for test, reason in result.skipped:
+        print(f"skipped {test.id().removeprefix('__main__.')}: {reason}")
+    skipped = len(result.skipped)
+    print(f"{result.testsRun - failed - skipped} passed, {failed} failed, {skipped} skipped")
     return 1 if failed else 0
 
 

@@ -7,8 +7,8 @@
 
 namespace holdfast {
 
-// Says that the running test case, or a part of it, is left out. doctest still counts the case as
-// passed.
+// Says that the running test case, or a part of it, is left out. At most once for a case,
+// which then counts as skipped.
 inline void NoteSkipped(const char* reason) {
   std::printf("skipped %s: %s\n", doctest::getContextOptions()->currentTest->m_name, reason);
   std::fflush(stdout);

@@ -16,7 +16,6 @@
 #include "net/mailbox.h"
 #include "net/send_ring.h"
 #include "net_test_util.h"
-#include "tests/unit/skipped.h"
 
 namespace holdfast::net {
 namespace {
@@ -67,8 +66,7 @@ TEST_CASE("echo") {
 // Where the kernel refuses a ring, these try what happens without one.
 TEST_CASE("what is written with others keeps its order, also when the kernel takes only a part") {
   Server server;
-  const std::unique_ptr<SendRing> ring = SendRing::Create();
-  if (ring == nullptr) NoteSkipped("the part with a ring, since the kernel refuses io_uring");
+  const std::unique_ptr<SendRing> ring = RingIfPossible();
   std::vector<Server::Link> links(3);
   for (Server::Link& link : links) link = server.Connect();
   const std::string all = Pattern(20'000'000);
@@ -97,8 +95,7 @@ TEST_CASE("what is written with others keeps its order, also when the kernel tak
 
 TEST_CASE("connections may end while their bytes wait for those of others") {
   Server server;
-  const std::unique_ptr<SendRing> ring = SendRing::Create();
-  if (ring == nullptr) NoteSkipped("the part with a ring, since the kernel refuses io_uring");
+  const std::unique_ptr<SendRing> ring = RingIfPossible();
   std::vector<Server::Link> links(300);
   for (Server::Link& link : links) link = server.Connect();
   for (size_t i = 0; i < links.size(); ++i) {

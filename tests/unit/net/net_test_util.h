@@ -23,13 +23,23 @@
 #include "net/connection.h"
 #include "net/event_loop.h"
 #include "net/listener.h"
+#include "net/send_ring.h"
 
 // Last: its CHECK replaces base's.
 #include <doctest/doctest.h>
 
+#include "tests/unit/skipped.h"
+
 namespace holdfast::net {
 
 constexpr int kDeadlineMs = 20'000;  // far beyond what any step takes; only a failure waits for it
+
+// A ring for the test. Null: the kernel refuses io_uring, and the test goes on without one.
+inline std::unique_ptr<SendRing> RingIfPossible() {
+  std::unique_ptr<SendRing> ring = SendRing::Create();
+  if (ring == nullptr) NoteSkipped("the part with a ring, since the kernel refuses io_uring");
+  return ring;
+}
 
 // Turns the loop on this thread until `done`; false when the deadline passed first.
 inline bool RunUntil(EventLoop* loop, const std::function<bool()>& done) {
