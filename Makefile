@@ -87,7 +87,8 @@ UNOPTIMIZED := -O0 $(if $(IS_GCC),-ffold-simple-inlines)
 OPTIMIZE := $(if $(QUICK),$(UNOPTIMIZED),$(if $(filter release,$(MODE)),-O2 -fno-plt $(NO_REP),-O1))
 # In a batch g++ stops inlining before it has come to the smallest functions. To go on takes it a
 # sixth longer, so only the loops over elements and records get that.
-OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
+DATA_FOLDERS := data json search
+OPTIMIZE_DATA := $(if $(IS_GCC),$(if $(QUICK),,--param=inline-unit-growth=200))
 # Folders in which requests spend next to no time get less optimization, which compiles quicker. With a
 # sanitizer they get none, which takes under half the time.
 COLD_FOLDERS := admin backup cluster config offline tools
@@ -283,31 +284,32 @@ $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
-$(BATCHES_src/data) $(BATCHES_src/json) $(BATCHES_src/search): private CXXFLAGS += $(OPTIMIZE_DATA)
-$(COLD_OBJECTS): private CXXFLAGS += $(OPTIMIZE_COLD)
+$(foreach layer,$(DATA_FOLDERS),$(BATCHES_src/$(layer))): private CXXFLAGS += $(OPTIMIZE_DATA)
+$(COLD_OBJECTS) $(O)/precompiled/cold/%.gch: private CXXFLAGS += $(OPTIMIZE_COLD)
 # Compiling these takes far longer than running them.
 TEST_CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) $(UNOPTIMIZED)
 REPLAY_OBJECTS := $(if $(IS_RELEASE),$(call objects,$(FUZZ_SOURCES) tests/fuzz/replay_main.cc))
 $(UNIT_OBJECTS) $(REPLAY_OBJECTS) $(O)/precompiled/tests/%.gch: private CXXFLAGS := $(TEST_CXXFLAGS)
 
-# g++ parses the headers of utils/precompiled once for the server, and once with the flags of the tests. A
-# folder gets none that is above its layer. Sources still include what they use, as clang and lint see.
-# $(1): server or tests, $(2): the header, $(3): the objects that begin with it
+# g++ parses the headers of utils/precompiled once for many objects. It takes the parameters of its
+# optimization from the precompiled header, whatever the command says, so each set of flags has its own.
+# These are the ones that enough objects share.
+PRECOMPILED := $(if $(IS_GCC),usual/libraries.h usual/engine.h cold/engine.h tests/libraries.h)
+# $(1): flags/header, $(2): the objects that begin with it
 define precompiled
-$(3): $(O)/precompiled/$(1)/$(2).gch
-$(3): private USE_PRECOMPILED := -fpch-preprocess -include $(O)/precompiled/$(1)/$(2)
-DEPENDENCIES += $(O)/precompiled/$(1)/$(2).d
-endef
-LOW_FOLDERS := $(call at_or_below,config)
-PARTITION_FOLDERS := partition types json bloom
-HIGH_FOLDERS := $(filter-out $(LOW_FOLDERS) $(PARTITION_FOLDERS),$(LAYERS))
-batches_of = $(filter $(O)/batch/%,$(foreach folder,$(2),$(BATCHES_$(1)/$(folder))))
-ifneq ($(IS_GCC),)
-$(eval $(call precompiled,server,libraries.h,$(call batches_of,src,$(LOW_FOLDERS)) $(call objects,$(TWINS) $(RAFT_SOURCES) $(LINEAR_SOURCES))))
-$(eval $(call precompiled,server,partition.h,$(call batches_of,src,$(PARTITION_FOLDERS))))
-$(eval $(call precompiled,server,engine.h,$(call batches_of,src,$(HIGH_FOLDERS)) $(BATCHES_tests/sim)))
-$(eval $(call precompiled,tests,libraries.h,$(call batches_of,tests/unit,$(LAYERS)) $(REPLAY_OBJECTS)))
+ifneq ($(filter $(1),$(PRECOMPILED)),)
+$(2): $(O)/precompiled/$(1).gch
+$(2): private USE_PRECOMPILED := -fpch-preprocess -include $(O)/precompiled/$(1)
 endif
+endef
+# $(1): a folder of src. It gets no header that is above its layer.
+flags_of = $(or $(and $(OPTIMIZE_DATA),$(filter $(1),$(DATA_FOLDERS)),data),$(and $(OPTIMIZE_COLD),$(filter $(1),$(COLD_FOLDERS)),cold),usual)
+header_of = $(if $(filter $(1),$(BELOW_ENGINE)),libraries.h,engine.h)
+BELOW_ENGINE := $(call at_or_below,partition) types json bloom
+$(foreach layer,$(LAYERS),$(eval $(call precompiled,$(call flags_of,$(layer))/$(call header_of,$(layer)),$(filter $(O)/batch/%,$(BATCHES_src/$(layer))))))
+$(eval $(call precompiled,usual/libraries.h,$(call objects,$(TWINS) $(RAFT_SOURCES) $(LINEAR_SOURCES))))
+$(eval $(call precompiled,usual/engine.h,$(BATCHES_tests/sim)))
+$(eval $(call precompiled,tests/libraries.h,$(UNIT_OBJECTS) $(REPLAY_OBJECTS)))
 # ccache would take no compilation with such a header.
 export CCACHE_SLOPPINESS ?= pch_defines,time_macros
 $(O)/precompiled/%.h:
@@ -336,7 +338,7 @@ $(BATCHES_src/http): $(wildcard src/http/console/*)
 .PHONY: FORCE
 FORCE:
 $(O)/flags.txt: FORCE
-	+@printf '%s\n' '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' '$(OPTIMIZE_DATA) $(OPTIMIZE_COLD) $(COLD_FOLDERS) $(UNOPTIMIZED)' | $(write_if_changed)
+	+@printf '%s\n' '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' '$(OPTIMIZE_DATA) $(DATA_FOLDERS) $(OPTIMIZE_COLD) $(COLD_FOLDERS) $(UNOPTIMIZED)' | $(write_if_changed)
 $(O)/sources.txt: FORCE
 	+@echo '$(SOURCES) $(SERVER_OBJECTS)' | $(write_if_changed)
 
@@ -346,7 +348,7 @@ $(O)/tools.txt:
 	  { echo 'Packages are missing: run deps/install.sh $(if $(IS_RELEASE),run,test-full)' >&2; exit 1; }
 	@touch $@
 
--include $(DEPENDENCIES)
+-include $(DEPENDENCIES) $(PRECOMPILED:%=$(O)/precompiled/%.d)
 
 # --- Tests of one folder -----------------------------------------------------------------------
 

@@ -101,7 +101,9 @@ CORRECTED = (b"lag", b"entries-read")
 # Commands whose arguments Redis has taken otherwise since 7.0. Some scripts tell only of which type
 # the reply is, which hides the error that would explain a difference.
 CHANGED = re.compile("(GETRANGE|SUBSTR|BIT(COUNT|POS|OP)|XSETID|Z(REV)?RANK|XREAD(GROUP)?|B[LRZ][A-Z]*) ", re.I)
-# The same for KNOWN_AFTER_7_0.
+# Commands whose replies may have scores or coordinates, which a later Redis writes with other digits.
+WITH_SCORES = re.compile("B?Z|GEO|EXEC")
+# As CHANGED, for KNOWN_AFTER_7_0.
 CHANGED_AFTER_7_0 = re.compile(rf"Z.* {ODD_NUMBER}|L(SET|REM) .* -?\d{{10,}} ", re.I | re.S)
 
 
@@ -188,7 +190,7 @@ def same(words: list[str], ours, theirs, commands: list[str]) -> bool:
     (our_kind, our), (their_kind, their) = ours, theirs
     if rephrased and (our_kind == their_kind == "-" and head in rephrased or same_values(ours, theirs)):
         return True
-    if is_after_7_0 and same_values(ours, theirs):
+    if is_after_7_0 and WITH_SCORES.match(head) and same_values(ours, theirs):
         return True
     if our_kind == their_kind and our is not None and their is not None and our_kind != "-":
         if head in TIMES and our_kind == ":":

@@ -42,7 +42,9 @@ class Others:
     """
 
     PAUSE_S = 0.005  # between two requests to the idle server
-    MOST_MISSED = 150  # of its replies: about a second on a machine that has nothing else to do
+    # Its replies in under a second. With writes it shares the busy disk, and gives about 60 a second.
+    MOST_MISSED_READS = 150
+    MOST_MISSED_WRITES = 40
 
     def __init__(self, server: Server, writes: bool = True):
         self._server = server
@@ -72,8 +74,11 @@ class Others:
             idle("SET", "small", "value")
             with working(lambda: self._ask_idle(idle), lambda: self._ask_busy(busy)):
                 yield
-        if not SANITIZER:
-            assert self._most_missed < self.MOST_MISSED, f"a request waited for {self._most_missed} replies of an idle server"
+        if SANITIZER:
+            skip_part("the longest wait", "a sanitizer slows the copies of the value")
+            return
+        limit = self.MOST_MISSED_WRITES if self._writes else self.MOST_MISSED_READS
+        assert self._most_missed < limit, f"a request waited for {self._most_missed} replies of an idle server"
 
 
 def check(server: Server, value: bytes) -> None:

@@ -283,10 +283,10 @@ def a_stop_waits_for_nobody():
         asking.sendall(b"GET /li")
         head = f"Authorization: Bearer {server.token}\r\n"
         waiting.sendall(f'POST / HTTP/1.1\r\n{head}Content-Length: 15\r\n\r\n["BLPOP","a",0]'.encode())
+        began = time.monotonic()
         listening.sendall(f"POST /subscribe/a HTTP/1.1\r\n{head}\r\n".encode())
         with server.client() as c:
             wait_for("both to be at work", lambda: c("PUBSUB", "NUMSUB", "a")[1] == 1 and c.info("clients")["blocked_clients"] == "1")
-        began = time.monotonic()
         equal(server.terminate(), 0, "exit code")
         # The shortest of their waits is the subscriber's: 15 s until its next empty line, which no option changes.
         assert time.monotonic() - began < (48 if SANITIZER else 13)

@@ -99,7 +99,9 @@ def seconds_until_b_is_free() -> float:
             equal(waiter.read(), "OK")
         with holding(server):
             begin_script(server, script, WHILE_HELD, B)
+            waiter("PING")  # so that its last command is no MSET
             waiter.send("MSET", A, "y", B, "y")
+            wait_for("the request has arrived", lambda: b"cmd=mset" in c("CLIENT", "LIST"))
             assert waiter.is_silent(0.02)
             end = held_by_a_script(server, A)
             began = time.monotonic()

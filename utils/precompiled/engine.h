@@ -3,4 +3,7 @@
 
 #include "engine/core.h"
 #include "engine/engine.h"
-#include "utils/precompiled/partition.h"
+#include "partition/context.h"
+#include "partition/partition.h"
+#include "request/row.h"
+#include "utils/precompiled/libraries.h"
