@@ -116,7 +116,9 @@ PREDEFINED := $(shell $(COMPILER) $(OPTIMIZE) -dM -E -xc++ /dev/null 2>/dev/null
 FORTIFY := $(if $(filter _FORTIFY_SOURCE,$(PREDEFINED)),,$(if $(PREDEFINED),-D_FORTIFY_SOURCE=2))
 HARDEN_release := $(FORTIFY) -fstack-protector-strong -Wformat -Werror=format-security -Wdate-time
 HARDEN_LINK_release := -Wl,-z,relro,-z,now
-CXXFLAGS := -std=c++20 $(OPTIMIZE) $(HARDEN_$(MODE)) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
+# Warnings and hardening would take a tenth of a quick build's time.
+CAUTION := $(if $(QUICK),-w,$(HARDEN_$(MODE)))
+CXXFLAGS := -std=c++20 $(OPTIMIZE) $(CAUTION) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
             $(SANITIZE)$(PASS_$(TUNING_PASS))
 LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
 # LevelDB is linked statically, too, for src/storage/store/level_checksum.h.
@@ -285,31 +287,29 @@ $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
 $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(foreach layer,$(DATA_FOLDERS),$(BATCHES_src/$(layer))): private CXXFLAGS += $(OPTIMIZE_DATA)
-$(COLD_OBJECTS) $(O)/precompiled/cold/%.gch: private CXXFLAGS += $(OPTIMIZE_COLD)
+$(COLD_OBJECTS): private CXXFLAGS += $(OPTIMIZE_COLD)
 # Compiling these takes far longer than running them.
 TEST_CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) $(UNOPTIMIZED)
 REPLAY_OBJECTS := $(if $(IS_RELEASE),$(call objects,$(FUZZ_SOURCES) tests/fuzz/replay_main.cc))
 $(UNIT_OBJECTS) $(REPLAY_OBJECTS) $(O)/precompiled/tests/%.gch: private CXXFLAGS := $(TEST_CXXFLAGS)
 
 # g++ parses the headers of utils/precompiled once for many objects. It takes the parameters of its
-# optimization from the precompiled header, whatever the command says, so each set of flags has its own.
-# These are the ones that enough objects share.
-PRECOMPILED := $(if $(IS_GCC),usual/libraries.h usual/engine.h cold/engine.h tests/libraries.h)
-# $(1): flags/header, $(2): the objects that begin with it
+# optimization from the precompiled header, whatever the command says. So the tests have their own, and
+# folders with other flags have none: too few would share it.
+PRECOMPILED := usual/libraries.h usual/engine.h tests/libraries.h
+OTHER_FLAGS := $(if $(OPTIMIZE_DATA),$(DATA_FOLDERS)) $(if $(OPTIMIZE_COLD),$(COLD_FOLDERS))
+# $(1): one of PRECOMPILED, $(2): the objects that begin with it
 define precompiled
-ifneq ($(filter $(1),$(PRECOMPILED)),)
 $(2): $(O)/precompiled/$(1).gch
 $(2): private USE_PRECOMPILED := -fpch-preprocess -include $(O)/precompiled/$(1)
-endif
 endef
-# $(1): a folder of src. It gets no header that is above its layer.
-flags_of = $(or $(and $(OPTIMIZE_DATA),$(filter $(1),$(DATA_FOLDERS)),data),$(and $(OPTIMIZE_COLD),$(filter $(1),$(COLD_FOLDERS)),cold),usual)
-header_of = $(if $(filter $(1),$(BELOW_ENGINE)),libraries.h,engine.h)
+batches_of = $(filter $(O)/batch/%,$(foreach layer,$(filter-out $(OTHER_FLAGS),$(1)),$(BATCHES_src/$(layer))))
 BELOW_ENGINE := $(call at_or_below,partition) types json bloom
-$(foreach layer,$(LAYERS),$(eval $(call precompiled,$(call flags_of,$(layer))/$(call header_of,$(layer)),$(filter $(O)/batch/%,$(BATCHES_src/$(layer))))))
-$(eval $(call precompiled,usual/libraries.h,$(call objects,$(TWINS) $(RAFT_SOURCES) $(LINEAR_SOURCES))))
-$(eval $(call precompiled,usual/engine.h,$(BATCHES_tests/sim)))
+ifneq ($(IS_GCC),)
+$(eval $(call precompiled,usual/libraries.h,$(call batches_of,$(BELOW_ENGINE)) $(call objects,$(TWINS) $(RAFT_SOURCES) $(LINEAR_SOURCES))))
+$(eval $(call precompiled,usual/engine.h,$(call batches_of,$(filter-out $(BELOW_ENGINE),$(LAYERS))) $(BATCHES_tests/sim)))
 $(eval $(call precompiled,tests/libraries.h,$(UNIT_OBJECTS) $(REPLAY_OBJECTS)))
+endif
 # ccache would take no compilation with such a header.
 export CCACHE_SLOPPINESS ?= pch_defines,time_macros
 $(O)/precompiled/%.h:
