@@ -385,6 +385,8 @@ def feeds_that_are_behind_take_turns():
         writer.pipeline([("SET", "{app}:a", "x" * 270_000)] * 60 + [("SAVE",)])
         for i in range(40):
             c.send("FEED", "START", i, "{app}:", "AFTER", 0)
+        # Until then nothing is read. Otherwise the first feed could reach its end before a second one has started.
+        wait_for("all have started", lambda: writer.info("holdfast")["history_feeds"] == "40")
         started = 0
         while started < 40:
             started += c.read() == "OK"
