@@ -103,7 +103,7 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
 # g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651).
 NOT_WARNED := $(if $(IS_GCC),-Wno-restrict)
 GENERATED := $(BUILD)/generated
-CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL
+CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL$(if $(QUICK), -DHOLDFAST_QUICK)
 # Line tables: enough for a backtrace and a profile, and a fifth less time to build.
 DEBUG_FLAGS ?= $(if $(QUICK),-g0,-g1)
 # Of the two builds that make a tuned server. Counters of several threads don't quite add up, and

@@ -103,7 +103,7 @@ Status Server::Start() {
   RETURN_IF_ERROR(BindCluster(config));
   RETURN_IF_ERROR(OpenSite(config));
   LogNotice("holdfast {} starts, pid {}", engine::kVersion, getpid());
-#ifndef __OPTIMIZE__
+#ifdef HOLDFAST_QUICK
   LogWarning(
       "this server was built without optimization (QUICK=yes): it is several times slower, and "
       "unfit for measurements and production; a plain `make` builds the usual one");
