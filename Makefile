@@ -513,7 +513,7 @@ help:
 	@echo 'make              build/holdfast'
 	@echo 'make TUNED=yes    build/tuned/holdfast, optimized by a profile; also with run, install, bench'
 	@echo 'make run          install what is missing, build, serve on 127.0.0.1:6379 from ./data'
-	@echo 'make run QUICK=yes  the same after half the time, with a slow server; also with cluster'
+	@echo 'make run QUICK=yes  the same sooner, with a slow server; also with cluster'
 	@echo 'make cluster      the same as run, three nodes on ports 7001 to 7003 with data in ./cluster'
 	@echo 'make test         install what is missing, build, run the quick tests'
 	@echo 'make test-full    the rest of what CI runs, with many more packages'
