@@ -15,8 +15,8 @@ namespace {
 constexpr uint64_t kStepsPerIndexedKey = 32;
 // For a command that can't give way. A longer one would cost its node the leadership.
 constexpr int64_t kLongestStallMs = 100;
-// Whatever its timeout: a search goes on when its client has left.
-constexpr int64_t kLongestMs = 60'000;
+// For a timeout of 0. There is a limit, since a search goes on when its client has left.
+constexpr int64_t kLimitOfZeroMs = 60'000;
 
 constexpr std::string_view kStillIndexing =
     "TRYAGAIN the index is still being built; nothing was applied";
@@ -36,14 +36,11 @@ std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
 
 }  // namespace
 
-int64_t LimitOf(int64_t timeout_ms) {
-  return timeout_ms == 0 ? kLongestMs : std::min(timeout_ms, kLongestMs);
-}
+int64_t LimitOf(int64_t timeout_ms) { return timeout_ms == 0 ? kLimitOfZeroMs : timeout_ms; }
 
 void ThrowTimeout(int64_t limit_ms) {
-  throw Error{
-      "ERR Timeout limit was reached after " + std::to_string(limit_ms) +
-      " ms: use a narrower query or, with FT.SEARCH and FT.AGGREGATE, a TIMEOUT of up to 60000"};
+  throw Error{"ERR Timeout limit was reached after " + std::to_string(limit_ms) +
+              " ms: use a narrower query or, with FT.SEARCH and FT.AGGREGATE, a longer TIMEOUT"};
 }
 
 void ThrowNoRights(uint8_t access) {

@@ -24,7 +24,7 @@ class Call {
   const engine::Args args;
   // Those of the request; of a search by a name with a hash tag, only the one with its slot.
   const std::vector<engine::Partition*> partitions;
-  int64_t timeout_ms;  // 0: the longest
+  int64_t timeout_ms;  // see LimitOf
 
   // Whether the reply is only one partition's part (parts.h).
   bool IsPart() const;
