@@ -78,7 +78,7 @@ Figures FiguresOf(const Index& index, const Query& visible) {
     for (const Field& field : index.schema()->fields) {
       const Column& column = segment->column(field);
       if (column.words != nullptr) figures.words += column.words->in_order().size();
-      figures.vector_bytes += column.with_vectors.size() * field.space.vector_bytes();
+      figures.vector_bytes += column.with_values.size() * field.space.vector_bytes();
       const RowSet& misfits = column.misfits;
       misfits.ForEach([&](RowId row) {
         figures.failures[field.position].Add(

@@ -190,9 +190,10 @@ void Segment::Enter(const Field& field, RowId row, std::string_view cell, bool a
     ForEachTag(field, cell,
                [&](std::string&& tag) { EnterTag(column, row, std::move(tag), adds); });
   } else if (field.type == FieldType::kText) {
+    adds ? column->with_values.Add(row) : column->with_values.Remove(row);
     if (!adds) column->words->Remove(row, cell);
   } else if (field.type == FieldType::kVector) {
-    adds ? column->with_vectors.Add(row) : column->with_vectors.Remove(row);
+    adds ? column->with_values.Add(row) : column->with_values.Remove(row);
     if (adds && column->sketches != nullptr) column->sketches->Set(row, cell);
   } else {
     EnterNumbers(column, row, cell, adds);
@@ -225,7 +226,7 @@ void Segment::EnterNumbers(Column* column, RowId row, std::string_view cell, boo
 uint64_t Segment::CountEntries() const {
   uint64_t count = entries_;
   for (const Column& column : columns_) {
-    count += column.words != nullptr ? column.words->entries() : column.with_vectors.size();
+    count += column.words != nullptr ? column.words->entries() : column.with_values.size();
   }
   return count;
 }
@@ -235,9 +236,10 @@ size_t Segment::EntryBytes() const {
   for (const Column& column : columns_) {
     bytes += sizeof column + column.missing.MemoryBytes();
     if (column.numbers != nullptr) bytes += column.numbers->MemoryBytes();
-    if (column.words != nullptr) bytes += column.words->MemoryBytes();
+    if (column.words != nullptr)
+      bytes += column.words->MemoryBytes() + column.with_values.MemoryBytes();
     if (column.sketches != nullptr)
-      bytes += column.with_vectors.size() * column.sketches->bytes_per_row();
+      bytes += column.with_values.size() * column.sketches->bytes_per_row();
   }
   return bytes;
 }

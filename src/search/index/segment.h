@@ -31,7 +31,7 @@ struct Column {
   std::unique_ptr<data::NumberTree> numbers;
   size_t rows_with_several = 0;  // numbers
   std::unique_ptr<Vocabulary> words;
-  RowSet with_vectors;
+  RowSet with_values;                  // of TEXT and VECTOR
   std::unique_ptr<Sketches> sketches;  // may be null
   RowSet missing;                      // only with INDEXMISSING
   RowSet misfits;                      // left out because of this field

@@ -116,8 +116,8 @@ class Evaluator {
       }
     } else if (plan->query->op == Query::Op::kMissing) {
       plan->rows = &column.missing;
-    } else if (plan->query->op == Query::Op::kAnyVector) {
-      plan->rows = &column.with_vectors;
+    } else if (plan->query->op == Query::Op::kAnyText || plan->query->op == Query::Op::kAnyVector) {
+      plan->rows = &column.with_values;
     } else {
       plan->most = segment_.indexed().size();
     }
@@ -127,7 +127,7 @@ class Evaluator {
 
   RowSet FindVectors(const Probe& probe, const RowSet& candidates) {
     RowSet found;
-    ScanVectors(probe, segment_, Among(candidates, segment_.column(*probe.field).with_vectors),
+    ScanVectors(probe, segment_, Among(candidates, segment_.column(*probe.field).with_values),
                 probe.radius, &work_, [&](RowId row, float) {
                   found.Add(row);
                   return probe.radius;

@@ -24,6 +24,20 @@ constexpr std::string_view kPlainPunctuation = ".,;!?#&+/^<=>`\\";
 Query Void() { return {Op::kOr}; }
 bool IsVoid(const Query& query) { return query.op == Op::kOr && query.operands.empty(); }
 
+// ---- For a guard with a condition that no key can meet, so that it would always pass.
+
+[[noreturn]] void ThrowNoTextField() {
+  throw Error{"ERR the query has a word, but no indexed TEXT field for it"};
+}
+
+[[noreturn]] void ThrowNoWord() {
+  throw Error{
+      "ERR IFNONE can't look for a text that has only stop words or punctuation: use a TAG field, "
+      "or an index with STOPWORDS 0"};
+}
+
+// ---- Numbers
+
 double ToNumber(std::string_view word) {
   double number;
   if (ParseDouble(word, &number)) return number;
@@ -54,6 +68,7 @@ class QueryParser : Scanner {
 
   ParsedQuery Parse() {
     parsed_.root = Sequence();
+    CheckNotVoid(parsed_.root);
     if (Take("=>")) Nearest();
     if (!AtEnd()) Fail(Sees(")") ? "no ( is open" : "KNN has to end the query");
     for (const auto& probe : parsed_.probes) {
@@ -89,11 +104,19 @@ class QueryParser : Scanner {
   }
 
   Query Combine(Op op, std::vector<Query> operands) const {
+    if (op == Op::kOr && operands.size() > 1) {
+      for (const Query& operand : operands) CheckNotVoid(operand);
+    }
     std::erase_if(operands, IsVoid);
     if (operands.size() < 2) return operands.empty() ? Void() : std::move(operands[0]);
     Query query = Join(op, std::move(operands));
     if (op == Op::kAnd) query.value = settings_.proximity;
     return query;
+  }
+
+  // A guard may drop a stop word that stands beside others, but not a whole condition.
+  void CheckNotVoid(const Query& query) const {
+    if (settings_.is_guard && IsVoid(query)) ThrowNoWord();
   }
 
   Query Operand() {
@@ -111,7 +134,10 @@ class QueryParser : Scanner {
     } else if (const Field* const field = Sees("@") ? &TakeField() : nullptr;
                field != nullptr && field->type == FieldType::kText) {
       const FieldList outer = std::exchange(fields_, TextFields(field));
+      const bool was_in_field = std::exchange(is_in_field_, true);
       query = Reach();
+      CheckNotVoid(query);
+      is_in_field_ = was_in_field;
       fields_ = outer;
     } else {
       query = Condition(field);
@@ -127,7 +153,7 @@ class QueryParser : Scanner {
   [[gnu::noinline]] Query Condition(const Field* field) {
     if (field == nullptr) {
       if (SeesText()) return Text();
-      if (Take("*")) return {};
+      if (Take("*")) return is_in_field_ ? AnyText() : Query();
       if (Take("ismissing")) return Missing();
       Fail("expected a word, @field or (");
     }
@@ -145,8 +171,15 @@ class QueryParser : Scanner {
     if (!Take("@") && needs_at) Fail("expected @");
     const size_t offset = at_ - 1;
     const std::string name = TakeName();
-    if (const Field* const field = schema_.Find(name)) return *field;
-    throw Error{"Unknown field at offset " + std::to_string(offset) + " near " + Shown(name)};
+    const Field* const field = schema_.Find(name);
+    if (field == nullptr) {
+      throw Error{"Unknown field at offset " + std::to_string(offset) + " near " + Shown(name)};
+    }
+    if (settings_.is_guard && field->is_unindexed) {
+      throw Error{"ERR IFNONE can't look into the field `" + Shown(name) +
+                  "`: make the index without its NOINDEX"};
+    }
+    return *field;
   }
 
   Query Missing() {
@@ -186,7 +219,7 @@ class QueryParser : Scanner {
 
   // Of an AND, or of each among alternatives.
   template <typename T>
-  void SetProximity(Query* query, T Proximity::*member, T value) {
+  void SetProximity(Query* query, T Proximity::* member, T value) {
     for (Query& one : query->op == Op::kOr ? std::span(query->operands) : std::span(query, 1)) {
       CountTerm();
       if (one.op == Op::kAnd) std::get<Proximity>(one.value).*member = value;
@@ -233,6 +266,17 @@ class QueryParser : Scanner {
     return fields;
   }
 
+  Query AnyText() {
+    if (settings_.is_guard && fields_->empty()) ThrowNoTextField();
+    if (fields_->empty()) return Not(Query());
+    std::vector<Query> fields;
+    for (const Field* const field : *fields_) {
+      if (!fields.empty()) CountTerm();
+      fields.push_back({Op::kAnyText, field});
+    }
+    return Join(Op::kOr, std::move(fields));
+  }
+
   bool IsTextAt(size_t at) const {
     return IsWordAt(at) || (at < text_.size() && !text_.substr(at).starts_with("=>") &&
                             (kPlainPunctuation.find(text_[at]) != std::string_view::npos ||
@@ -247,7 +291,7 @@ class QueryParser : Scanner {
   }
 
   Query Text() {
-    if (dialect_ > 1 && Take("w'")) return NewTerm({.pattern = Wildcards(FoldedWords)});
+    if (dialect_ > 1 && Take("w'")) return NewTerm({.pattern = Wildcards(/*tags=*/nullptr)});
     if (Sees("\"") || (dialect_ > 1 && Sees("'"))) return Phrase();
     size_t edits = 0;
     while (edits < kMostEdits && Take("%")) ++edits;
@@ -276,8 +320,7 @@ class QueryParser : Scanner {
                                  : settings_.language.value_or(schema_.language).Stem(word)}));
       }
     }
-    // A user's input mustn't be able to remove a condition.
-    if (terms.empty() && parameter.has_value()) return NewTerm({.word = Folded(*parameter)});
+    if (terms.empty() && parameter.has_value()) return WithoutWords(*parameter);
     return Combine(Op::kAnd, std::move(terms));
   }
 
@@ -295,9 +338,18 @@ class QueryParser : Scanner {
     for (std::string& word : WordsOf(text)) {
       if (!IsDropped(word)) terms.push_back(NewTerm({.word = std::move(word)}));
     }
+    if (terms.empty()) return WithoutWords(text);
     Query phrase = Combine(Op::kAnd, std::move(terms));
     if (phrase.op == Op::kAnd) phrase.value = Proximity{0, true};
     return phrase;
+  }
+
+  // For a phrase or parameter of stop words and punctuation. Either may be a user's input, which
+  // mustn't be able to remove a condition.
+  Query WithoutWords(std::string_view text) {
+    const bool may_match = text.empty() && std::ranges::any_of(*fields_, &Field::indexes_empty);
+    if (settings_.is_guard && !may_match) ThrowNoWord();
+    return NewTerm({.word = Folded(text)});
   }
 
   std::vector<std::string> WordsOf(std::string_view text) {
@@ -314,6 +366,7 @@ class QueryParser : Scanner {
   }
 
   Query NewTerm(Term term) {
+    if (settings_.is_guard && fields_->empty()) ThrowNoTextField();
     term.number = static_cast<uint32_t>(parsed_.terms.size());
     term.fields = fields_;
     return {.op = Op::kTerm,
@@ -390,10 +443,8 @@ class QueryParser : Scanner {
     std::vector<Query> tags;
     do {
       CountTerm();
-      tags.push_back(
-          dialect_ > 1 && Take("w'")
-              ? Query{Op::kPattern, &field, Wildcards(field.is_case_sensitive ? nullptr : Folded)}
-              : Tag(field));
+      tags.push_back(dialect_ > 1 && Take("w'") ? Query{Op::kPattern, &field, Wildcards(&field)}
+                                                : Tag(field));
     } while (Take("|"));
     Expect("}");
     return Join(Op::kOr, std::move(tags));
@@ -401,13 +452,39 @@ class QueryParser : Scanner {
 
   Query Tag(const Field& field) {
     const bool is_suffix = Take("*");
-    std::string tag = TagOf(field, TagText());
+    const std::string text = TagText();
     const bool is_prefix = Take("*");
-    if (!is_suffix && !is_prefix) {
-      if (!tag.empty() || field.indexes_empty) return {Op::kTag, &field, std::move(tag)};
-      throw Error{"ERR Use `INDEXEMPTY` in field creation to search for an empty tag"};
+    if (is_suffix || is_prefix) {
+      CheckNoSeparator(field, text);
+      return {Op::kPattern, &field, Affix(is_suffix, TagOf(field, text), is_prefix)};
     }
-    return {Op::kPattern, &field, Affix(is_suffix, tag, is_prefix)};
+    if (settings_.is_guard) return AnyPartOf(field, text);
+    std::string tag = TagOf(field, text);
+    if (tag.empty() && !field.indexes_empty) ThrowEmptyTag();
+    return {Op::kTag, &field, std::move(tag)};
+  }
+
+  // The tags that a key with this value would have.
+  Query AnyPartOf(const Field& field, std::string_view text) {
+    std::string cell;
+    AppendLengthPrefixed(&cell, text);
+    std::vector<Query> parts;
+    ForEachTag(field, cell, [&](std::string&& tag) {
+      if (!parts.empty()) CountTerm();
+      parts.push_back({Op::kTag, &field, std::move(tag)});
+    });
+    if (parts.empty()) ThrowEmptyTag();
+    return Join(Op::kOr, std::move(parts));
+  }
+
+  void CheckNoSeparator(const Field& field, std::string_view pattern) const {
+    if (!settings_.is_guard || pattern.find_first_of(field.separator) == pattern.npos) return;
+    throw Error{"ERR IFNONE can't look for a pattern with the SEPARATOR of the field `" +
+                Shown(field.name) + "`, which no tag has: ask for whole tags"};
+  }
+
+  [[noreturn]] static void ThrowEmptyTag() {
+    throw Error{"ERR Use `INDEXEMPTY` in field creation to search for an empty tag"};
   }
 
   static TagPattern Affix(bool is_suffix, std::string_view text, bool is_prefix) {
@@ -431,13 +508,19 @@ class QueryParser : Scanner {
     return text;
   }
 
-  TagPattern Wildcards(std::string (*fold)(std::string_view)) {
+  // `tags`: the field; null: the pattern is for words.
+  TagPattern Wildcards(const Field* tags) {
     TagPattern pattern;
     do {
       // A parameter's stars are no wildcards.
       const auto value = Touches("$") ? Parameter() : std::nullopt;
       const std::string text = std::string(value.value_or("")) + TextUntil("'*?");
-      pattern.AddText(fold != nullptr ? fold(text) : text);
+      if (tags == nullptr) {
+        pattern.AddText(FoldedWords(text));
+      } else {
+        CheckNoSeparator(*tags, text);
+        pattern.AddText(tags->is_case_sensitive ? text : Folded(text));
+      }
       if (AtEnd()) Fail("expected '");
       if (text_[at_] == '*') pattern.AddAnyText();
       if (text_[at_] == '?') pattern.AddAnyCharacter();
@@ -495,7 +578,8 @@ class QueryParser : Scanner {
   const Schema& schema_;
   const QuerySettings& settings_;
   const int dialect_;
-  FieldList fields_;  // that words are looked for in, here
+  FieldList fields_;          // that words are looked for in, here
+  bool is_in_field_ = false;  // after `@field:`
   ParsedQuery parsed_;
   size_t levels_ = 0;
   size_t terms_ = 0;

@@ -72,6 +72,7 @@ struct Query {
     kPattern,
     kRange,
     kCircle,
+    kAnyText,
     kAnyVector,
     kVectorRange,
   };
@@ -109,6 +110,9 @@ struct QuerySettings {
   bool is_verbatim = false;
   bool keeps_stop_words = false;
   Proximity proximity = {};
+  // Of IFNONE, which passes if nothing is found. So a condition that no key can meet is an error,
+  // and a tag is split as a key's value would be.
+  bool is_guard = false;
 };
 
 // ---- These throw Error.

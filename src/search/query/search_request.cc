@@ -233,7 +233,7 @@ SearchRequest ParseSearch(Words::Span args, const Schema& schema) {
 }
 
 ParsedQuery ParseIfNone(Words::Span args, const Schema& schema) {
-  QuerySettings settings{.dialect = 2};
+  QuerySettings settings{.dialect = 2, .is_guard = true};
   std::vector<std::string_view> excepted;
   for (Words in = OptionsOf(args); !in.empty();) {
     if (in.Take("EXCEPT")) {
@@ -245,11 +245,6 @@ ParsedQuery ParseIfNone(Words::Span args, const Schema& schema) {
     }
   }
   ParsedQuery query = ParseQuery(args[0], schema, settings);
-  // A search would find nothing, and so the guard would always pass.
-  for (const auto& term : query.terms) {
-    if (term->fields->empty())
-      throw Error{"ERR the query has a word, but no indexed TEXT field for it"};
-  }
   if (query.nearest != nullptr) throw Error{"ERR IFNONE takes no KNN: use VECTOR_RANGE"};
   for (const auto& probe : query.probes) probe->sketch.reset();
   query.root = Excluding(std::move(query.root), excepted);
