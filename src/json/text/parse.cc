@@ -24,6 +24,58 @@ namespace {
 
 namespace ondemand = simdjson::ondemand;
 
+[[noreturn]] void ThrowInvalidAt(size_t offset, std::string_view why) {
+  throw Error{"invalid JSON near offset " + std::to_string(offset) + ": " + std::string(why)};
+}
+
+// What people and other programs write in the place of JSON, by how it begins.
+constexpr std::pair<std::string_view, std::string_view> kForeignTokens[] = {
+    {"\xef\xbb\xbf", "it has a byte-order mark: remove these three bytes"},
+    {"NaN", "JSON has no NaN: write null or a string"},
+    {"Infinity", "JSON has no Infinity: write null or a string"},
+    {"-Infinity", "JSON has no Infinity: write null or a string"},
+    {"//", "JSON has no comments: remove them"},
+    {"/*", "JSON has no comments: remove them"},
+    {"```", "it has a Markdown fence: send only the text inside"}};
+
+// The size of the string, number or literal that begins `text`; 0: none does.
+size_t SizeOfScalar(std::string_view text) {
+  if (text.starts_with('"')) return SkipString(text, 0);
+  for (const std::string_view literal : {"true", "false", "null"}) {
+    if (text.starts_with(literal)) return literal.size();
+  }
+  return ScanNumber(text).size;
+}
+
+// For an input that the parser has refused, which tells only what it expected. Throws Error if the
+// cause is a common one.
+void ThrowIfCommonMistake(std::string_view input, Work* work) {
+  constexpr std::string_view kBlanks = " \t\r\n";
+  const std::string_view head = input.substr(0, 2);
+  if (head == "\xff\xfe" || head == "\xfe\xff" || head.find('\0') != std::string_view::npos) {
+    throw Error{"invalid JSON: it seems to be UTF-16 or UTF-32: convert it to UTF-8"};
+  }
+  char last = 0;  // the first byte of the previous token
+  size_t at = input.find_first_not_of(kBlanks);
+  while (at != std::string_view::npos) {
+    const std::string_view rest = input.substr(at);
+    if (last == ',' && (rest[0] == ']' || rest[0] == '}')) {
+      ThrowInvalidAt(at, "JSON has no trailing commas: remove the one before this bracket");
+    }
+    const bool is_punctuation = std::string_view("[]{},:").find(rest[0]) != std::string_view::npos;
+    const size_t size = is_punctuation ? 1 : SizeOfScalar(rest);
+    if (size == 0) {
+      for (const auto& [token, why] : kForeignTokens) {
+        if (rest.starts_with(token)) ThrowInvalidAt(at, why);
+      }
+      return;
+    }
+    work->Step(size);
+    last = rest[0];
+    at = input.find_first_not_of(kBlanks, at + size);
+  }
+}
+
 class Canonicalizer {
  public:
   Parsed Run(std::string_view input, Work* work) {
@@ -33,11 +85,13 @@ class Canonicalizer {
     copied_ = seen_ = input_.data() + 1;
     has_escapes_ = input.find('\\') != std::string_view::npos;
     work_ = work;
+    given_ = input;
     out_ = {};
     out_.text.reserve(input.size());
     ondemand::document document;
     if (const auto error =
             parser_.iterate(input_.data(), input.size() + 2, input_.size()).get(document)) {
+      ThrowIfCommonMistake(given_, work_);
       throw Error{"invalid JSON: " + std::string(Describe(error))};
     }
     bool has_value = false;
@@ -68,8 +122,8 @@ class Canonicalizer {
   }
 
   [[noreturn]] void Fail(std::string_view why) const {
-    throw Error{"invalid JSON near offset " + std::to_string(seen_ - input_.data() - 1) + ": " +
-                std::string(why)};
+    ThrowIfCommonMistake(given_, work_);
+    ThrowInvalidAt(static_cast<size_t>(seen_ - input_.data() - 1), why);
   }
 
   // A reference: to copy what simdjson has just written stalls the processor.
@@ -228,7 +282,8 @@ class Canonicalizer {
   }
 
   ondemand::parser parser_;
-  std::string input_;
+  std::string_view given_;  // during Run
+  std::string input_;       // the same in brackets, and padded
   // The input from copied_ to seen_ is canonical, and not in the output yet.
   const char* copied_ = nullptr;
   const char* seen_ = nullptr;
