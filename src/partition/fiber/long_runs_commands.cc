@@ -8,8 +8,9 @@
 //                                 suspended
 //
 // While it is suspended, reads run, and writes of keys that it doesn't name. What would change a
-// key that it names is held, and the next long command waits in the same line. A keep-alive
-// changes no key, and passes the line: its lease may be shorter than the wait.
+// key that it names is held, and the next long command waits in the same line. Keep-alives and
+// renewals pass the line, since their leases may be shorter than the wait. They change only when a
+// key ends, so a command that looks at all keys finds the same, and no waiting client is served.
 //
 // It changes something only in its last slice, so that it counts as run then, and what it has read
 // is as it was when it read it. Keys don't expire meanwhile and none is evicted, since deleting
@@ -19,6 +20,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/numbers.h"
 #include "data/objects/list_object.h"
 #include "partition/fiber/fiber_run.h"
 #include "partition/partition.h"
@@ -29,6 +31,14 @@ namespace {
 
 bool IsSessionKeep(const Command& command) {
   return command.name == "keep" && command.parent == "session";
+}
+
+// EXTEND, or LOCK name owner milliseconds XX.
+bool IsRenewal(const Request& request) {
+  const Args args = request.args;
+  if (request.command->name == "extend") return true;
+  return request.command->name == "lock" && args.size() == 5 && EqualsIgnoreCase(args[4], "XX") &&
+         !EqualsIgnoreCase(args[3], "SESSION");
 }
 
 }  // namespace
@@ -173,18 +183,19 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
   const int64_t now_ms = host_->NowMs();
   const FiberRun& run = *run_;
   if (IsLeaseKeepAlive(requests)) return true;
-  const bool only_renews = requests.size() == 1 && IsSessionKeep(*requests[0].command);
-  if (run.closed && !only_renews) return false;
+  const bool only_keeps = requests.size() == 1 && IsSessionKeep(*requests[0].command);
+  const bool only_renews = requests.size() == 1 && IsRenewal(requests[0]);
+  if (run.closed && !only_keeps && !only_renews) return false;
   if (run.origin == origin.Name()) return false;
-  bool writes = false;
+  bool needs_room = false;
   std::vector<int> positions;
   for (const Request& request : requests) {
     const Command& command = *request.command;
     positions.clear();
     if (IsFor(command) || command.reads_other_keys || command.names_prefix()) return false;
     if (!FindKeys(command, request.args, &positions) || positions.empty()) return false;
-    const bool may_write = command.may_write() && !only_renews;
-    writes |= may_write;
+    const bool may_write = command.may_write() && !only_keeps;
+    needs_room |= only_renews ? command.has(kDenyOom) : may_write;
     const data::Database* database = partition.keyspace_->Logical(request.db);
     for (const int i : positions) {
       const std::string_view name = request.args[static_cast<size_t>(i)];
@@ -222,14 +233,16 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
       if (deletes && object != nullptr && object->type() == data::ObjectType::kSession) {
         return false;
       }
-      const bool is_pinned = run.pinned.empty() || std::find(run.pinned.begin(), run.pinned.end(),
-                                                             key.hash) != run.pinned.end();
+      if (std::ranges::find(run.pinned, key.hash) != run.pinned.end()) return false;
+      // In a history even a new time is a change, in an order that RANGE may be walking.
+      if (only_renews && database->HistoryOf(name) == nullptr) continue;
+      if (run.pinned.empty()) return false;
       // A client that waits for the key would have to be served at once.
-      if (is_pinned || partition.waits().blocked().Waiting(request.db, name) > 0) return false;
+      if (partition.waits().blocked().Waiting(request.db, name) > 0) return false;
     }
   }
   // A write that needs room evicts other keys.
-  return !writes || !partition.eviction().OverMaxmemory();
+  return !needs_room || !partition.eviction().OverMaxmemory();
 }
 
 }  // namespace holdfast::engine
