@@ -82,13 +82,13 @@ void Arrtrim(Call& call) {
              [&](Value array) { call.ReplyCount(kept(array.size()).second); });
 }
 
-void Arrlen(Call& call) {
+void Arrlen(ReadCall& call) {
   call.CheckMostArguments(3);
   call.ReadEach(call.PathAt(2), Kind::kArray,
                 [&call](Value array) { call.ReplyCount(array.size()); });
 }
 
-void Arrindex(Call& call) {
+void Arrindex(ReadCall& call) {
   call.CheckMostArguments(6);
   Document wanted;
   CHECK(wanted.SetBase(Parse(call.args[3], &call.work).text));

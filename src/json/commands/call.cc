@@ -1,8 +1,10 @@
 #include "json/commands/call.h"
 
 #include "base/numbers.h"
+#include "json/commands/deferred_read.h"
 #include "json/document/document_type.h"
 #include "json/text/number.h"
+#include "partition/partition.h"
 
 namespace holdfast::json {
 namespace {
@@ -17,52 +19,54 @@ struct StartsOver {};
 
 }  // namespace
 
-Call::Call(engine::ExecContext& context)
-    : ctx(context),
-      args(context.args),
-      reply(context.reply),
-      work([this](uint64_t steps) {
-        if (ctx.NeedsTime(work.steps())) throw StartsOver();
-        ctx.GiveWay(steps);
-      }),
-      reply_begin_(context.reply.Mark()) {}
+// ---- In the partition
+
+Call::Call(engine::ExecContext& context, Handler reader)
+    : ReadCall(context.command, context.args, context.reply,
+               [this](uint64_t steps) { GiveWay(steps); }),
+      ctx(context),
+      reader_(reader) {}
 
 void Call::Run(engine::ExecContext& ctx, void (*handler)(Call&)) {
+  Call call(ctx, /*reader=*/nullptr);
+  call.RunOrStartOver([&] { handler(call); });
+}
+
+void Call::Run(engine::ExecContext& ctx, Handler handler) {
+  Call call(ctx, handler);
+  call.RunOrStartOver([&] { handler(call); });
+}
+
+void Call::RunOrStartOver(absl::FunctionRef<void()> handler) {
   // A receipt stores the reply, perhaps in a form that older nodes can't read.
   const bool stores = ctx.command.may_write() || ctx.reply.protocol() == resp::kAnyProtocol;
   if (stores && !ctx.MayWriteNewRecords(kDocumentType.protocol)) return;
-  Call call(ctx);
   try {
-    handler(call);
+    handler();
   } catch (const StartsOver&) {
-    ctx.reply.out()->resize(call.reply_begin_);
+    ctx.reply.out()->resize(reply_begin_);
   } catch (const Error& error) {
-    ctx.reply.out()->resize(call.reply_begin_);
+    ctx.reply.out()->resize(reply_begin_);
     ctx.Error(std::string(error.code) + " " + error.text);
   }
 }
 
-void Call::CheckMostArguments(size_t most) const {
-  if (args.size() <= most) return;
-  throw Error{"wrong number of arguments for '" + engine::FullName(ctx.command) + "' command"};
+void Call::GiveWay(uint64_t steps) {
+  const bool is_long = work.steps() >= ctx.partition().runs().long_elements();
+  const bool defers = is_long && reader_ != nullptr && ctx.MayDefer();
+  if (defers && DeferRead(ctx, reader_, looked_up_)) throw StartsOver();
+  if (ctx.NeedsTime(work.steps())) throw StartsOver();
+  ctx.GiveWay(steps);
 }
 
-int64_t Call::IntegerAt(size_t i, int64_t otherwise) const {
-  if (i < args.size() && !ParseInt64(args[i], &otherwise)) ThrowCommon(engine::kNotInteger);
-  return otherwise;
+ReadCall::Found Call::LookUp(std::string_view name) {
+  ++looked_up_;
+  return Found::In(ctx.FindForRead(name));
 }
 
 const Document* Call::DocumentOf(const engine::Key& key) {
-  if (!key) return nullptr;
-  if (!key.Is(kDocumentType.type)) ThrowCommon(engine::kWrongType);
-  const auto* const document = static_cast<const Document*>(key.object->collection());
-  work.Allow(document->root().bytes());
-  return document;
-}
-
-void Call::CheckReply(size_t more) const {
-  if (reply.Mark() - reply_begin_ + more <= engine::ExecContext::kMaxRepeatedBytes) return;
-  throw Error{"the reply of a JSON command may have 128 MB at most: ask for less at a time"};
+  if (Accept(Found::In(key)) == nullptr) return nullptr;
+  return static_cast<const Document*>(key.object->collection());
 }
 
 void Call::Spend(size_t bytes) {
@@ -72,7 +76,43 @@ void Call::Spend(size_t bytes) {
   work.Step(bytes);
 }
 
-void Call::ReplyText(Value value) {
+// ---- Anywhere
+
+ReadCall::Found ReadCall::Found::In(const engine::Key& key) {
+  if (!key.Is(kDocumentType.type)) return {.has_other_type = static_cast<bool>(key)};
+  return {&static_cast<const Document*>(key.object->collection())->content()};
+}
+
+ReadCall::ReadCall(const engine::Command& command, engine::Args the_args, resp::Writer& writer,
+                   std::function<void(uint64_t steps)> give_way)
+    : args(the_args),
+      reply(writer),
+      work(std::move(give_way)),
+      reply_begin_(writer.Mark()),
+      command_(command) {}
+
+void ReadCall::CheckMostArguments(size_t most) const {
+  if (args.size() <= most) return;
+  throw Error{"wrong number of arguments for '" + engine::FullName(command_) + "' command"};
+}
+
+int64_t ReadCall::IntegerAt(size_t i, int64_t otherwise) const {
+  if (i < args.size() && !ParseInt64(args[i], &otherwise)) ThrowCommon(engine::kNotInteger);
+  return otherwise;
+}
+
+const Content* ReadCall::Accept(Found found) {
+  if (found.has_other_type) ThrowCommon(engine::kWrongType);
+  if (found.content != nullptr) work.Allow(found.content->root().bytes());
+  return found.content;
+}
+
+void ReadCall::CheckReply(size_t more) const {
+  if (reply.Mark() - reply_begin_ + more <= engine::ExecContext::kMaxRepeatedBytes) return;
+  throw Error{"the reply of a JSON command may have 128 MB at most: ask for less at a time"};
+}
+
+void ReadCall::ReplyText(Value value) {
   CheckReply(value.bytes());
   work.Step(value.bytes());
   reply.BulkBegin(value.bytes());
@@ -80,8 +120,8 @@ void Call::ReplyText(Value value) {
   reply.BulkEnd();
 }
 
-void Call::ReadEach(const Path& path, Kind kind, absl::FunctionRef<void(Value)> write) {
-  const Document* const document = DocumentOf(ctx.FindForRead(args[1]));
+void ReadCall::ReadEach(const Path& path, Kind kind, absl::FunctionRef<void(Value)> write) {
+  const Content* const document = DocumentAt(1);
   if (document == nullptr) return path.is_legacy ? reply.Null() : ThrowNoKey();
   const Matches matches = Select(document->root(), path.segments, &work);
   // As in Redis, only the commands on objects make no error of that.
@@ -92,8 +132,8 @@ void Call::ReadEach(const Path& path, Kind kind, absl::FunctionRef<void(Value)> 
   });
 }
 
-void Call::ReplyEach(const Path& path, const Matches& matches,
-                     absl::FunctionRef<void(Value)> write) {
+void ReadCall::ReplyEach(const Path& path, const Matches& matches,
+                         absl::FunctionRef<void(Value)> write) {
   if (path.is_legacy) return matches.empty() ? ThrowNoPath(path) : write(matches[0].value);
   reply.Array(matches.size());
   for (const Match& match : matches) {

@@ -8,7 +8,6 @@
 #include "base/numbers.h"
 #include "json/commands/call.h"
 #include "json/commands/rows.h"
-#include "json/document/document_type.h"
 
 namespace holdfast::json {
 namespace {
@@ -25,7 +24,7 @@ struct Layout {
 // Writes the text of one reply.
 class Printer {
  public:
-  Printer(Call* call, const Layout& layout) : call_(*call), layout_(layout) {}
+  Printer(ReadCall* call, const Layout& layout) : call_(*call), layout_(layout) {}
 
   void Open(bool is_object) {
     text_.push_back(is_object ? '{' : '[');
@@ -89,7 +88,7 @@ class Printer {
     for (size_t i = 0; i < levels_; ++i) text_.append(layout_.indent);
   }
 
-  Call& call_;
+  ReadCall& call_;
   const Layout layout_;
   std::string text_;
   size_t levels_ = 0;
@@ -97,7 +96,7 @@ class Printer {
 };
 
 // REQUIRES: an older path has a match.
-void ReplyMatches(Call& call, const Path& path, const Matches& matches, const Layout& layout) {
+void ReplyMatches(ReadCall& call, const Path& path, const Matches& matches, const Layout& layout) {
   if (path.is_legacy && layout.is_compact()) return call.ReplyText(matches[0].value);
   Printer printer(&call, layout);
   printer.Print(matches, !path.is_legacy);
@@ -105,13 +104,13 @@ void ReplyMatches(Call& call, const Path& path, const Matches& matches, const La
 }
 
 // An object with a member for each path. They are parsed twice, so that only one is in memory.
-void GetSeveral(Call& call, std::span<const std::string_view> paths, const Layout& layout) {
+void GetSeveral(ReadCall& call, std::span<const std::string_view> paths, const Layout& layout) {
   bool as_arrays = false;
   for (const std::string_view text : paths) {
     call.work.Step(text.size());
     as_arrays |= !ParsePath(text).is_legacy;
   }
-  const Document* const document = call.DocumentOf(call.ctx.FindForRead(call.args[1]));
+  const Content* const document = call.DocumentAt(1);
   if (document == nullptr) return call.reply.Null();
   absl::flat_hash_set<std::string_view> seen;
   Printer printer(&call, layout);
@@ -128,7 +127,7 @@ void GetSeveral(Call& call, std::span<const std::string_view> paths, const Layou
   printer.Reply();
 }
 
-void Get(Call& call) {
+void Get(ReadCall& call) {
   Layout layout;
   absl::InlinedVector<std::string_view, 1> paths;
   for (size_t i = 2; i < call.args.size(); ++i) {
@@ -150,7 +149,7 @@ void Get(Call& call) {
   const std::string_view text = paths.empty() ? "." : paths[0];
   const bool is_whole = text == "." && layout.is_compact();  // as most requests are
   const Path path = is_whole ? Path() : ParsePath(text);
-  const Document* const document = call.DocumentOf(call.ctx.FindForRead(call.args[1]));
+  const Content* const document = call.DocumentAt(1);
   if (document == nullptr) return call.reply.Null();
   if (is_whole) return call.ReplyText(document->root());
   const Matches matches = Select(document->root(), path.segments, &call.work);
@@ -158,24 +157,24 @@ void Get(Call& call) {
   ReplyMatches(call, path, matches, layout);
 }
 
-void Mget(Call& call) {
+void Mget(ReadCall& call) {
   const Path path = call.PathAt(call.args.size() - 1);
   call.reply.Array(call.args.size() - 2);
   for (size_t i = 1; i + 1 < call.args.size(); ++i) {
-    const engine::Key key = call.ctx.FindForRead(call.args[i]);
-    if (!key.Is(kDocumentType.type)) {
+    const Content* const document = call.DocumentIfAnyAt(i);
+    if (document == nullptr) {
       call.reply.Null();
       continue;
     }
-    const Matches matches = Select(call.DocumentOf(key)->root(), path.segments, &call.work);
+    const Matches matches = Select(document->root(), path.segments, &call.work);
     matches.empty() && path.is_legacy ? call.reply.Null() : ReplyMatches(call, path, matches, {});
   }
 }
 
-void Type(Call& call) {
+void Type(ReadCall& call) {
   call.CheckMostArguments(3);
   const Path path = call.PathAt(2);
-  const Document* const document = call.DocumentOf(call.ctx.FindForRead(call.args[1]));
+  const Content* const document = call.DocumentAt(1);
   const Matches matches =
       document == nullptr ? Matches() : Select(document->root(), path.segments, &call.work);
   call.reply.ByProtocol([&](resp::Writer& reply) {
@@ -187,7 +186,7 @@ void Type(Call& call) {
   });
 }
 
-void Objkeys(Call& call) {
+void Objkeys(ReadCall& call) {
   call.CheckMostArguments(3);
   call.ReadEach(call.PathAt(2), Kind::kObject, [&call](Value object) {
     call.reply.Array(object.size());
@@ -199,13 +198,13 @@ void Objkeys(Call& call) {
   });
 }
 
-void Objlen(Call& call) {
+void Objlen(ReadCall& call) {
   call.CheckMostArguments(3);
   call.ReadEach(call.PathAt(2), Kind::kObject,
                 [&call](Value object) { call.ReplyCount(object.size()); });
 }
 
-void WriteStructure(Call& call, Value value) {
+void WriteStructure(ReadCall& call, Value value) {
   call.work.Step(value.text().size());
   call.CheckReply();
   const Kind kind = value.kind();
@@ -223,19 +222,19 @@ void WriteStructure(Call& call, Value value) {
   });
 }
 
-void Resp(Call& call) {
+void Resp(ReadCall& call) {
   call.CheckMostArguments(3);
   const Path path = call.PathAt(2);
-  const Document* const document = call.DocumentOf(call.ctx.FindForRead(call.args[1]));
+  const Content* const document = call.DocumentAt(1);
   if (document == nullptr) return call.reply.Null();
   call.ReplyEach(path, Select(document->root(), path.segments, &call.work),
                  [&call](Value value) { WriteStructure(call, value); });
 }
 
-void DebugMemory(Call& call) {
+void DebugMemory(ReadCall& call) {
   call.CheckMostArguments(4);
   const Path path = call.PathAt(3);
-  const Document* const document = call.DocumentOf(call.ctx.FindForRead(call.args[2]));
+  const Content* const document = call.DocumentAt(2);
   if (document == nullptr) return path.is_legacy ? call.reply.Integer(0) : call.reply.Array(0);
   call.ReplyEach(path, Select(document->root(), path.segments, &call.work),
                  [&call](Value value) { call.ReplyCount(value.MemoryBytes()); });

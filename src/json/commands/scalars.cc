@@ -67,7 +67,7 @@ void Strappend(Call& call) {
       [&](Value string) { call.ReplyCount(UnquotedSize(string.text()) + added); });
 }
 
-void Strlen(Call& call) {
+void Strlen(ReadCall& call) {
   call.CheckMostArguments(3);
   call.ReadEach(call.PathAt(2), Kind::kString,
                 [&call](Value string) { call.ReplyCount(UnquotedSize(string.text())); });

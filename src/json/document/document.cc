@@ -1,38 +1,49 @@
 #include "json/document/document.h"
 
+#include <utility>
+
 #include "data/objects/tight.h"
 
 namespace holdfast::json {
 
 size_t Document::MemoryBytes() const {
-  if (node_ != nullptr) return sizeof *this + node_->MemoryBytes();
-  return sizeof *this + (text_.capacity() > std::string().capacity() ? text_.capacity() + 1 : 0);
+  const auto* const text = std::get_if<std::string>(&content_.form_);
+  if (text == nullptr) return sizeof *this + root().MemoryBytes();
+  return sizeof *this + (text->capacity() > std::string().capacity() ? text->capacity() + 1 : 0);
 }
 
 bool Document::SetBase(std::string_view base) {
-  node_.reset();
+  auto& form = content_.form_;
+  // Before the new value is built, so that both aren't in memory together.
+  if (!std::holds_alternative<std::string>(form)) form = std::string();
   if (!IsLargeContainer(base)) {
-    data::ReplaceTight(&text_, 0, text_.size(), base);
+    auto& text = std::get<std::string>(form);
+    data::ReplaceTight(&text, 0, text.size(), base);
     return !base.empty();
   }
-  node_ = Node::Build(base);
-  std::string().swap(text_);
-  return node_ != nullptr;
+  std::shared_ptr<Node> node = Node::Build(base);
+  if (node == nullptr) return false;
+  form = std::move(node);
+  return true;
 }
 
 bool Document::ApplyEdit(std::string_view bytes) {
   Edit edit;
   if (!edit.Decode(bytes)) return false;
-  if (node_ != nullptr) return node_->Apply(edit);
-  if (edit.location.empty() && edit.kind == Edit::Kind::kAppend && text_.starts_with('"')) {
-    data::ReplaceTight(&text_, text_.size() - 1, 0, Inside(edit.text));
+  if (auto* const node = std::get_if<std::shared_ptr<Node>>(&content_.form_)) {
+    if (node->use_count() > 1) *node = std::make_shared<Node>(**node);
+    return (*node)->Apply(edit);
+  }
+  auto& text = std::get<std::string>(content_.form_);
+  if (edit.location.empty() && edit.kind == Edit::Kind::kAppend && text.starts_with('"')) {
+    data::ReplaceTight(&text, text.size() - 1, 0, Inside(edit.text));
     return true;
   }
   Step first;
-  if (!first.TakeFrom(&edit.location) || !EditText(&text_, /*is_single=*/false, first, edit)) {
+  if (!first.TakeFrom(&edit.location) || !EditText(&text, /*is_single=*/false, first, edit)) {
     return false;
   }
-  return !IsLargeContainer(text_) || SetBase(text_);
+  return !IsLargeContainer(text) || SetBase(text);
 }
 
 }  // namespace holdfast::json

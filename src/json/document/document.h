@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <variant>
 
 #include "data/objects/journal.h"
 #include "json/document/node.h"
@@ -12,9 +13,25 @@
 
 namespace holdfast::json {
 
+// The value of a document. A copy stays as it is when the document changes. It shares a node with
+// the document, so only text is really copied.
+class Content {
+ public:
+  Value root() const {
+    const auto* const node = std::get_if<std::shared_ptr<Node>>(&form_);
+    return node != nullptr ? Value(node->get()) : Value(std::get<std::string>(form_));
+  }
+
+ private:
+  friend class Document;
+
+  std::variant<std::string, std::shared_ptr<Node>> form_;  // the node isn't null
+};
+
 class Document final : public data::Journal {
  public:
-  Value root() const { return node_ != nullptr ? Value(node_.get()) : Value(text_); }
+  Value root() const { return content_.root(); }
+  const Content& content() const { return content_; }
 
   std::string Base() const override { return root().ToText(); }
   size_t MemoryBytes() const override;
@@ -22,8 +39,7 @@ class Document final : public data::Journal {
   bool ApplyEdit(std::string_view bytes) override;
 
  private:
-  std::string text_;  // empty with a node
-  std::unique_ptr<Node> node_;
+  Content content_;
 };
 
 }  // namespace holdfast::json

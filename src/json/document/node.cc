@@ -53,7 +53,7 @@ class Node::Builder {
     size_t count = 0;
     const auto add_run = [&](size_t end, std::string_view stand_in) {
       if (count == 0) return;
-      Run& run = *runs->emplace_back(std::make_unique<Run>());
+      Run& run = *runs->emplace_back(std::make_shared<Run>());
       run.text.reserve(end - begin + stand_in.size() + 2);
       run.text.append(1, brackets[0]).append(text_, begin, end - begin).append(stand_in);
       run.text.push_back(brackets[1]);
@@ -163,8 +163,9 @@ bool Node::Apply(Edit edit) {
     if (edit.kind == Edit::Kind::kInsert) return step.index <= size_ && Add(step, edit);
     if (edit.kind == Edit::Kind::kRemove) return RemoveItems(step.index, edit.count);
   }
-  Run* const run = Find(&step);
-  if (run == nullptr) return is_last && is_object_ && Add(step, edit);
+  Run* const found = Find(&step);
+  if (found == nullptr) return is_last && is_object_ && Add(step, edit);
+  Run* const run = Unshare(found);
   if (is_last && edit.kind == Edit::Kind::kRemove) return RemoveMember(run, step, edit);
   return EditRun(run, step, edit, 0) && Settle(run);
 }
@@ -177,10 +178,10 @@ bool Node::Add(Step step, const Edit& edit) {
     --position;
   } else if (position == runs_.size() || runs_[position]->is_closed()) {
     Runs empty;
-    empty.push_back(std::make_unique<Run>(Run{is_object_ ? "{}" : "[]"}));
+    empty.emplace_back(std::make_shared<Run>())->text = is_object_ ? "{}" : "[]";
     ReplaceRuns(position, 0, std::move(empty));
   }
-  Run* const run = runs_[position].get();
+  Run* const run = Unshare(runs_[position].get());
   const auto added = static_cast<ptrdiff_t>(edit.count);
   if (!is_object_) step.index -= BeginOf(position);
   if (!EditRun(run, step, edit, added)) return false;
@@ -199,7 +200,7 @@ bool Node::RemoveItems(size_t index, size_t count) {
       ReplaceRuns(position, PositionOf(index + count) - position, {});
       continue;
     }
-    Run* const run = runs_[position].get();
+    Run* const run = Unshare(runs_[position].get());
     const Edit edit{.kind = Edit::Kind::kRemove, .count = std::min(count, run->count - skipped)};
     const ptrdiff_t added = -static_cast<ptrdiff_t>(edit.count);
     if (!EditRun(run, {.index = skipped}, edit, added)) return false;
@@ -212,6 +213,22 @@ bool Node::RemoveMember(Run* run, const Step& step, const Edit& edit) {
   if (!EditRun(run, step, edit, -1)) return false;
   ForgetName(step.name, run);
   return Settle(run);
+}
+
+Node::Run* Node::Unshare(Run* run) {
+  if (run->weak_from_this().use_count() == 1) return run;
+  const auto copy = std::make_shared<Run>();
+  copy->text = run->text;
+  copy->count = run->count;
+  if (run->node != nullptr) copy->node = std::make_unique<Node>(*run->node);
+  Count(*run, -1);
+  Count(*copy, 1);
+  for (Children child = run->children(); is_object_ && child.Next();) {
+    ForgetName(child.name(), run);
+    names_.emplace(HashOfName(child.name()), copy.get());
+  }
+  *std::ranges::find_if(runs_, [run](const auto& one) { return one.get() == run; }) = copy;
+  return copy.get();
 }
 
 bool Node::EditRun(Run* run, const Step& step, const Edit& edit, ptrdiff_t added) {
@@ -276,10 +293,11 @@ void Node::ReplaceRuns(size_t position, size_t count, Runs runs) {
 }
 
 void Node::Count(const Run& run, ptrdiff_t sign) {
+  constexpr size_t kCountersBytes = 16;  // of std::make_shared
   const auto times = static_cast<size_t>(sign);
   size_ += times * run.count;
   run_bytes_ += times * (run.text.size() - 1);
-  run_memory_ += times * (sizeof run + data::SizeClass(run.text.capacity() + 1));
+  run_memory_ += times * (sizeof run + kCountersBytes + data::SizeClass(run.text.capacity() + 1));
   if (run.node == nullptr) return;
   run_bytes_ += times * (run.node->bytes() - 1);
   run_memory_ += times * run.node->MemoryBytes();

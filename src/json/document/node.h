@@ -8,6 +8,9 @@
 //
 // So the code that reads and edits small documents serves runs, too. Runs are split when they grow,
 // and never joined: a journal soon gets a new base, from which all nodes are built again.
+//
+// A copy of a node shares its runs. An edit first replaces the shared runs on its way by copies, so
+// the other node stays as it is.
 #pragma once
 
 #include <absl/container/btree_map.h>
@@ -53,7 +56,7 @@ class Node {
 
  private:
   class Builder;
-  struct Run {
+  struct Run : std::enable_shared_from_this<Run> {
     std::string text;
     size_t count = 0;
     std::unique_ptr<Node> node = nullptr;  // not null: its only child
@@ -63,7 +66,7 @@ class Node {
     // No other child may join it.
     bool is_closed() const { return node != nullptr || text.size() > kMostRunBytes; }
   };
-  using Runs = std::vector<std::unique_ptr<Run>>;
+  using Runs = std::vector<std::shared_ptr<Run>>;
 
   // Of an array: the index of a run's first item, and the position of the run that has an item.
   size_t BeginOf(size_t position) const { return position == 0 ? 0 : ends_[position - 1]; }
@@ -74,7 +77,9 @@ class Node {
   bool Add(Step step, const Edit& edit);
   bool RemoveItems(size_t index, size_t count);
   bool RemoveMember(Run* run, const Step& step, const Edit& edit);
-  // `added`: by how many children the edit changes the run.
+  // Returns the run if no other node has it, and else a copy that has taken its position.
+  Run* Unshare(Run* run);
+  // `added`: by how many children the edit changes the run. REQUIRES: it isn't shared.
   bool EditRun(Run* run, const Step& step, const Edit& edit, ptrdiff_t added);
   // Drops the run if it is empty, and splits it if it is too long.
   bool Settle(Run* run);

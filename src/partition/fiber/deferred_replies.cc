@@ -1,6 +1,7 @@
 #include "partition/fiber/deferred_replies.h"
 
 #include <algorithm>
+#include <array>
 #include <exception>
 #include <utility>
 
@@ -16,6 +17,8 @@ namespace {
 constexpr int64_t kDeferredSliceNs = 150'000;
 // So many take turns, each with a stack. The others wait.
 constexpr size_t kMostDeferredAtOnce = 64;
+// Of those, so many that aren't searches: only searches have a common limit for their memory.
+constexpr size_t kMostUncountedAtOnce = 4;
 
 struct Unwanted {};
 
@@ -104,7 +107,15 @@ void DeferredReplies::Schedule() {
 }
 
 void DeferredReplies::Continue() {
-  const size_t at = turn_++ % std::min(replies_.size(), kMostDeferredAtOnce);
+  std::array<size_t, kMostDeferredAtOnce> running = {};  // positions in replies_
+  size_t count = 0;
+  size_t uncounted = 0;
+  for (size_t i = 0; i < replies_.size() && count < running.size(); ++i) {
+    const bool is_counted = replies_[i]->command.searches();
+    if (!is_counted) ++uncounted;
+    if (is_counted || uncounted <= kMostUncountedAtOnce) running[count++] = i;
+  }
+  const size_t at = running[turn_++ % count];
   const std::vector<Partition*> partitions = replies_[at]->partitions;
   partition_->host()->WithCoresLocked(partitions, [&] {
     if (!RunSlice(replies_[at].get())) return;
@@ -147,8 +158,11 @@ bool DeferredReplies::RunSlice(Reply* reply) {
 // ---- For the handler
 
 bool ExecContext::MayDefer() const {
-  return may_postpone_ && !caller.in_transaction && !command.may_write() &&
-         home_->host_->core() != nullptr;
+  if (!may_postpone_ || command.may_write()) return false;
+  // A transaction and a receipt need the reply at once.
+  if (caller.in_transaction || caller.once != nullptr) return false;
+  // A follower forwards a long read, and a workspace doesn't outlive its requests.
+  return home_->ready() && home_->workspace() == nullptr && home_->host_->core() != nullptr;
 }
 
 void ExecContext::Defer(DeferredJob job) {

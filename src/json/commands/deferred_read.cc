@@ -1,0 +1,87 @@
+#include "json/commands/deferred_read.h"
+
+#include <absl/container/flat_hash_map.h>
+
+#include <atomic>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "partition/wait/wait_queue.h"
+#include "request/owned_args.h"
+
+namespace holdfast::json {
+namespace {
+
+// Of one read, which looks them up without giving way.
+constexpr size_t kMostKeptKeys = 10'000;
+// The documents of all deferred reads at a node. They take this memory only if they are replaced.
+constexpr size_t kMostKeptDocumentBytes = size_t{1} << 30;
+std::atomic<size_t> kept_document_bytes = 0;
+
+// A request, with its keys as they were when it ran.
+struct KeptRead {
+  struct Key {
+    bool has_other_type = false;
+    std::optional<Content> content = {};
+  };
+
+  const engine::Command* command;
+  engine::OwnedArgs args;
+  absl::flat_hash_map<std::string_view, Key> keys = {};  // the names are in `args`
+  std::vector<engine::HeldCharge> charges = {};
+};
+
+class DeferredCall final : public ReadCall {
+ public:
+  DeferredCall(const KeptRead& kept, resp::Writer& writer, absl::FunctionRef<bool()> give_way)
+      : ReadCall(*kept.command, kept.args.args(), writer, [give_way](uint64_t) { give_way(); }),
+        kept_(kept) {}
+
+  void Answer(Handler handler) {
+    try {
+      handler(*this);
+    } catch (const Error& error) {
+      std::string().swap(*reply.out());
+      reply.Error(std::string(error.code) + " " + error.text);
+    }
+  }
+
+ private:
+  Found LookUp(std::string_view name) override {
+    const KeptRead::Key& key = kept_.keys.at(name);
+    return {key.content.has_value() ? &*key.content : nullptr, key.has_other_type};
+  }
+
+  const KeptRead& kept_;
+};
+
+}  // namespace
+
+bool DeferRead(engine::ExecContext& ctx, ReadCall::Handler handler, size_t looked_up) {
+  std::vector<int> positions;
+  CHECK(engine::FindKeys(ctx.command, ctx.args, &positions));
+  if (positions.size() > kMostKeptKeys) return false;
+  KeptRead kept{&ctx.command, engine::OwnedArgs(ctx.args)};
+  for (size_t i = 0; i < positions.size(); ++i) {
+    const std::string_view name = kept.args.args()[static_cast<size_t>(positions[i])];
+    const ReadCall::Found found =
+        ReadCall::Found::In(i < looked_up ? ctx.Peek(name) : ctx.FindForRead(name));
+    const auto [entry, is_new] = kept.keys.try_emplace(name, KeptRead::Key{found.has_other_type});
+    if (!is_new || found.content == nullptr) continue;
+    kept.charges.emplace_back(&kept_document_bytes, found.content->root().MemoryBytes());
+    if (kept_document_bytes > kMostKeptDocumentBytes) return false;
+    entry->second.content = *found.content;
+  }
+  // A value that isn't in memory has looked like a missing key.
+  if (!ctx.wanted().empty()) return false;
+  ctx.Defer(
+      [kept = std::move(kept), handler](resp::Writer& reply, absl::FunctionRef<bool()> give_way) {
+        DeferredCall(kept, reply, give_way).Answer(handler);
+      });
+  return true;
+}
+
+}  // namespace holdfast::json
