@@ -55,6 +55,11 @@ void Services::OnCheckItem(uint64_t from, std::string_view bytes) {
   repairer->checks().OnItem(from, bytes);
 }
 
+bool Services::AskCutDeputy(const cluster::PositionQuery& query,
+                            std::function<void(cluster::CutPositions)> done) {
+  return cluster != nullptr && cluster->AskCutDeputy(query, std::move(done));
+}
+
 std::string Services::Describe(const engine::Client& client) { return DescribeClient(client); }
 
 }  // namespace holdfast::commands

@@ -105,6 +105,8 @@ class Services final : public engine::EngineHost {
   void OnStoresWanted(engine::Core& core, uint32_t partition) override;
   void OnBackupItem(uint64_t from, std::string_view bytes) override;
   void OnCheckItem(uint64_t from, std::string_view bytes) override;
+  bool AskCutDeputy(const cluster::PositionQuery& query,
+                    std::function<void(std::vector<cluster::CutPosition>)> done) override;
   std::string Describe(const engine::Client& client) override;
 };
 

@@ -92,5 +92,9 @@ inline constexpr uint16_t kProtocolWithStandbys = 6;
 inline constexpr uint16_t kProtocolWithMoreDatabases = 6;
 // A node tells whether it has the view that a backup asked for (backup/remote_views.h).
 inline constexpr uint16_t kProtocolWithConfirmedViews = 6;
+// A node finds the positions of a cut for a distant one (cluster/cut_positions.h).
+inline constexpr uint16_t kProtocolWithCutDeputy = 7;
+// A recovery may be a rehearsal (cluster/meta/view.h).
+inline constexpr uint16_t kProtocolWithRehearsals = 7;
 
 }  // namespace holdfast

@@ -74,7 +74,8 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
       seeds_(config.cluster_nodes),
       rebalancer_(engine),
       lag_gauge_(engine),
-      liveness_(engine->cores(), config.loop_stall_limit_ms) {
+      liveness_(engine->cores(), config.loop_stall_limit_ms),
+      cut_deputy_(&engine->core(0)) {
   seeds_.insert(seeds_.end(), config.join.begin(), config.join.end());
   credentials_.self.cores = engine->cores();
   engine->BeginClientIds(static_cast<uint32_t>(node_));
@@ -379,6 +380,9 @@ void Cluster::OnItem(Side* side, transport::PeerLink& link, transport::ItemKind 
   if (kind == kSlotProgram) {
     slot_programs_.Learn(std::string(bytes), side->core->clock().MonotonicMs(), 0);
   }
+  if ((kind == kAskPositions || kind == kPositions) && side->core->number() == 0) {
+    status = cut_deputy_.OnItem(link, kind, bytes);
+  }
   if (kind == kSettings && side->core->number() == 0) settings_->OnItem(link, bytes);
   if (!status.ok()) link.Close(status);
 }
@@ -400,6 +404,15 @@ Status Cluster::OnLiveness(Side* side, const transport::Hello& peer, std::string
     });
   }
   return Status::Ok();
+}
+
+bool Cluster::AskCutDeputy(const PositionQuery& query, std::function<void(CutPositions)> done) {
+  const Side& side = *sides_[0];
+  const raft::NodeId deputy = engine_->map().first().standing->leader();
+  if (side.view->plans.MayLead(node_) || deputy == node_ || deputy == raft::kNoNode) return false;
+  if (!side.core->AllRead(kProtocolWithCutDeputy)) return false;
+  cut_deputy_.Ask(deputy, query, std::move(done));
+  return true;
 }
 
 void Cluster::NoteRoutesBySlots(const engine::Client& client) {

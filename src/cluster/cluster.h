@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "cluster/cut_positions.h"
 #include "cluster/members/reconcile.h"
 #include "cluster/meta/meta_table.h"
 #include "cluster/meta/settings.h"
@@ -73,6 +74,7 @@ class Cluster final : private MetaTable {
                                      const std::vector<uint32_t>& partitions, bool required);
   // See EngineHost.
   void OnReshaped(engine::Core& core);
+  bool AskCutDeputy(const PositionQuery& query, std::function<void(CutPositions)> done);
   Rebalancer& rebalancer() { return rebalancer_; }
   const LagGauge& lag_gauge() const { return lag_gauge_; }
   // Notes that the client's program asks every node, and adds the answers up (subscribers.h).
@@ -217,6 +219,7 @@ class Cluster final : private MetaTable {
   transport::Liveness liveness_;
   std::unique_ptr<transport::NodeHeartbeat> node_heartbeat_;
   std::unique_ptr<Settings> settings_;  // core 0
+  CutDeputy cut_deputy_;                // core 0
 };
 
 }  // namespace holdfast::cluster

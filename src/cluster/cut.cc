@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/protocol.h"
 #include "base/rng.h"
-#include "cluster/meta/view.h"
+#include "cluster/cut_positions.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
@@ -17,15 +17,13 @@
 namespace holdfast::cluster {
 namespace {
 
-// For so long a leader keeps commits back at most. It is a few milliseconds, unless a node is
-// gone or a script keeps a partition busy.
-constexpr uint64_t kHoldMs = 300;
-// How often leaders are asked whether distributed transactions are still prepared, 2 ms apart.
-constexpr int kCalmRounds = 50;
-// For so long after that no other one is prepared; less than the pause between two attempts.
-constexpr uint64_t kCalmMs = 100;
-constexpr int kAttempts = 20;
+// Attempts come in pairs. The first has often met a script that was undone, or a distributed
+// transaction, and the second follows before the client has sent its next one.
+constexpr int kAttempts = 40;
 constexpr uint64_t kPauseMs = 200;
+constexpr uint64_t kShortPauseMs = 2;
+// How often an attempt asks for the stores. They are often refused for the time of one write.
+constexpr int kHoldRounds = 25;
 // For how long stores may be held: what is committed meanwhile stays in memory.
 constexpr uint64_t kDeadlineMs = 15'000;
 
@@ -38,8 +36,6 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
         map_(engine_->shared_map()),
         number_(number),
         holder_(RandomSeed()),
-        // One partition alone is a consistent cut anyway, whatever becomes of the meta group.
-        hold_ms_(map_->is_divided() ? kHoldMs : 0),
         make_viewer_(std::move(make_viewer)),
         viewer_(make_viewer_(map_)) {}
 
@@ -50,99 +46,58 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
       if (self != nullptr)
         self->Fail(Status::IoError("this node doesn't catch up with the leaders: try again"));
     });
-    engine_->Gather<bool>(
-        *core_,
-        [holder = holder_](engine::Core& core) { return core.persister().HoldStores(holder); },
-        [self = shared_from_this()](const std::vector<bool>& held) {
-          if (self->over_) return;
-          std::ranges::count(held, false) == 0 ? self->Calm(kCalmRounds) : self->TryAgain();
-        });
+    HoldStores(kHoldRounds);
   }
 
  private:
-  using Answers = std::vector<resp::Reply>;
-
-  // Asks the leaders of all partitions; `then` runs when all have answered.
-  void AskAll(const std::vector<std::string>& words, std::function<void(const Answers&)> then) {
-    const engine::CommandTable& table = engine_->commands();
-    const engine::Command& command = *table.FindSubcommand(*table.Find("cluster"), "moment");
-    auto answers = std::make_shared<Answers>();
-    for (const engine::SlotMap::Row& row : map_->groups()) {
-      std::vector<std::string> request = {"CLUSTER", "MOMENT", std::to_string(row.id)};
-      request.insert(request.end(), words.begin(), words.end());
-      const bool is_elsewhere = viewer_.elsewhere && !row.standing->has_copy() &&
-                                &row != &map_->meta() && core_->AllRead(kProtocolWithPlans);
-      if (words[0] == "HOLD" && is_elsewhere) request.emplace_back("KEEP");
-      asker_->CallOn(row.id, command, std::move(request),
-                     [self = shared_from_this(), answers, then](const resp::Reply& reply) {
-                       answers->push_back(reply);
-                       if (answers->size() < self->map_->groups().size()) return;
-                       if (!self->over_) then(*answers);
-                     });
-    }
-  }
-
-  // No distributed transaction is prepared any more, and those that are come to their ends.
-  void Calm(int rounds) {
-    if (hold_ms_ == 0 || !core_->AllRead(kProtocolWithDistributedTxns)) return AskForPositions();
-    AskAll({"CALM", std::to_string(kCalmMs)},
-           [self = shared_from_this(), rounds](const Answers& all) {
-             const auto is_calm = [](const resp::Reply& one) {
-               return !one.is_error() && one.integer == 0;
-             };
-             if (std::ranges::all_of(all, is_calm)) return self->AskForPositions();
-             if (rounds == 0) return self->TryAgain();
-             self->core_->RunAfter(2, [self, rounds] {
-               if (!self->over_) self->Calm(rounds - 1);
-             });
-           });
+  void HoldStores(int rounds) {
+    engine_->Gather<bool>(
+        *core_,
+        [holder = holder_](engine::Core& core) { return core.persister().HoldStores(holder); },
+        [self = shared_from_this(), rounds](const std::vector<bool>& held) {
+          if (self->over_) return;
+          if (std::ranges::count(held, false) == 0) return self->AskForPositions();
+          if (rounds == 0) return self->TryAgain();
+          self->LetStoresGo([self, rounds] {
+            self->core_->RunAfter(kShortPauseMs, [self, rounds] {
+              if (!self->over_) self->HoldStores(rounds - 1);
+            });
+          });
+        });
   }
 
   void AskForPositions() {
-    if (hold_ms_ > 0) {
-      // The leaders that have answered let go by now. While one is busy, stores have to go on.
-      core_->RunAfter(hold_ms_, [weak = weak_from_this()] {
-        const std::shared_ptr<Attempt> self = weak.lock();
-        if (self != nullptr && !self->over_ && !self->sees_) self->TryAgain();
-      });
+    // The stores that are held are those of the present partitions.
+    if (engine_->map().group_ids() != map_->group_ids()) return TryAgain();
+    // One partition alone is a consistent cut anyway, whatever becomes of the meta group.
+    PositionQuery query{holder_, {}, map_->is_divided()};
+    for (const engine::SlotMap::Row& row : map_->groups()) {
+      const bool is_elsewhere = viewer_.elsewhere && !row.standing->has_copy() &&
+                                &row != &map_->meta() && core_->AllRead(kProtocolWithPlans);
+      query.groups.push_back({row.id, is_elsewhere});
     }
-    AskAll({"HOLD", std::to_string(holder_), std::to_string(hold_ms_)},
-           [self = shared_from_this()](const Answers& answers) {
-             for (const resp::Reply& answer : answers) {
-               if (answer.is_error()) return self->TryAgain();
-               self->positions_.push_back({static_cast<uint64_t>(answer.elements[0].integer),
-                                           static_cast<uint64_t>(answer.elements[1].integer)});
-               self->keepers_.push_back(raft::kNoNode);
-               if (answer.elements.size() > 2)
-                 (void)ParseId(answer.elements[2].string, &self->keepers_.back());
-             }
-             self->hold_ms_ == 0 ? self->See() : self->LetGo();
-           });
-  }
-
-  void LetGo() {
-    AskAll({"RELEASE", std::to_string(holder_)},
-           [self = shared_from_this()](const Answers& answers) {
-             for (const resp::Reply& answer : answers) {
-               // Somebody may have heard of a commit before all positions were known.
-               if (answer.is_error() || answer.integer == 0) return self->TryAgain();
-             }
-             self->See();
-           });
+    const auto take = [self = shared_from_this()](CutPositions positions) {
+      if (self->over_) return;
+      self->positions_ = std::move(positions);
+      self->positions_.empty() ? self->TryAgain() : self->See();
+    };
+    if (query.holds_commits && engine_->host().AskCutDeputy(query, take)) return;
+    const auto is_wanted = [self = shared_from_this()] { return !self->over_; };
+    FindPositions(asker_, std::move(query), is_wanted, take);
   }
 
   void See() {
-    sees_ = true;
     for (size_t i = 0; i < positions_.size(); ++i) {
       const uint32_t id = map_->groups()[i].id;
-      if (keepers_[i] != raft::kNoNode) {
+      const data::AppliedState at{positions_[i].index, positions_[i].term};
+      if (positions_[i].keeper != raft::kNoNode) {
         viewer_.elsewhere(
-            i, keepers_[i], holder_, positions_[i].index,
+            i, positions_[i].keeper, holder_, at.index,
             [self = shared_from_this()](bool is_there) { self->Seen(is_there, Status::Ok()); });
         continue;
       }
       core_->AtPartition(
-          id, [self = shared_from_this(), id, i, at = positions_[i]](engine::Core& there) {
+          id, [self = shared_from_this(), id, i, at](engine::Core& there) {
             there.persister().ShowAt(there.FindPartition(id), self->holder_, at,
                                      [self, i](std::shared_ptr<storage::Store> store) {
                                        const bool is_there = store != nullptr;
@@ -175,7 +130,9 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     over_ = true;
     LetStoresGo([self = shared_from_this()] {
       // Nodes that began at the same time don't meet again.
-      self->core_->RunAfter(kPauseMs / 2 + self->holder_ % kPauseMs, [self] {
+      const uint64_t long_pause_ms = kPauseMs / 2 + self->holder_ % kPauseMs;
+      const bool is_second = self->number_ % 2 == 0;
+      self->core_->RunAfter(is_second ? long_pause_ms : kShortPauseMs, [self] {
         std::make_shared<Attempt>(self->asker_, self->number_ + 1, self->make_viewer_)->Begin();
       });
     });
@@ -208,13 +165,10 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   const std::shared_ptr<const engine::SlotMap> map_;
   const int number_;
   const uint64_t holder_;
-  const uint64_t hold_ms_;
   const MakeViewer make_viewer_;
   const Viewer viewer_;
   bool over_ = false;
-  bool sees_ = false;                          // all positions are known
-  std::vector<data::AppliedState> positions_;  // in the order of the groups
-  std::vector<raft::NodeId> keepers_;          // the same; kNoNode: it is seen here
+  CutPositions positions_;
   size_t seen_ = 0;                            // stores
 };
 

@@ -3,7 +3,7 @@
 //
 //   every core pauses its writes to the stores (engine/store/persister.h)
 //     ─▶ each leader reports its log position; with several partitions, each hides its commits
-//        until all have reported (partition/partition_cut.cc)
+//        until all have reported (cluster/cut_positions.h)
 //     ─▶ each store is written up to its position and shown to the Viewer; then writes resume
 //
 // Loop thread of core 0.

@@ -3,9 +3,15 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+namespace holdfast::cluster {
+struct CutPosition;
+struct PositionQuery;
+}  // namespace holdfast::cluster
 
 namespace holdfast::engine {
 
@@ -43,6 +49,10 @@ class EngineHost {
   virtual void OnBackupItem(uint64_t from, std::string_view bytes) = 0;
   // The same for kCheck.
   virtual void OnCheckItem(uint64_t from, std::string_view bytes) = 0;
+  // Has a node near the leaders carry out the query (cluster/cut_positions.h). False, and `done`
+  // isn't called: this node is to ask the leaders itself. Core 0.
+  virtual bool AskCutDeputy(const cluster::PositionQuery& query,
+                            std::function<void(std::vector<cluster::CutPosition>)> done) = 0;
   // The client's line in CLIENT LIST, without the newline.
   virtual std::string Describe(const Client& client) = 0;
 };

@@ -44,8 +44,10 @@ enum class ItemKind : uint8_t {
   kSlotProgram = 21,  // the name of a program that has asked for slots (Cluster::NoteRoutesBySlots)
   kCheck = 22,        // a comparison of copies (cluster/repair/copy_checks.h)
   kMeeting = 23,      // between tools on stopped nodes (tools/meeting.h)
+  kAskPositions = 24,  // of a consistent cut (cluster/cut_positions.h)
+  kPositions = 25,     // the answer
 };
-inline constexpr uint8_t kMaxItemKind = 23;
+inline constexpr uint8_t kMaxItemKind = 25;
 
 // "HFF1": also the version of the format.
 inline constexpr uint32_t kFrameMagic = 0x31464648;
