@@ -264,6 +264,7 @@ void Cluster::UpdatePeers(Side* side) {
       peers.push_back({raft::kNoNode, seed});
     }
   }
+  if (HasWithdrawn(*side)) peers.clear();
   if (side->core->number() == 0 && side->view->version >= kProtocolWithNodeHeartbeat) {
     std::vector<transport::Peer> known = peers;
     std::erase_if(known, [](const transport::Peer& peer) { return peer.id == raft::kNoNode; });
@@ -313,6 +314,10 @@ Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const 
       Contains(side.view->former_clusters, peer.cluster_id)) {
     return Status::Unsupported(RemovalOf(peer.node_id) + "; an id is used only once");
   }
+  if (HasWithdrawn(side)) {
+    return Status::Unsupported("node " + FormatId(node_) +
+                               " no longer belongs to its cluster: stop it");
+  }
   if (peer.protocol_max < side.view->version) return transport::TooOld(peer, side.view->version);
   const transport::PeerLink* present = side.core->transport()->Link(peer.node_id);
   if (present != nullptr && present->peer().run() != peer.run() && present->peer().run() != 0 &&
@@ -334,6 +339,8 @@ void Cluster::OnUp(Side* side, transport::PeerLink& link) {
     link.Close(transport::TooOld(peer, side->view->version));
     return;
   }
+  // The same: core 0 may not have withdrawn then.
+  if (HasWithdrawn(*side)) return link.Close(Authorize(*side, peer));
   side->linked = true;
   std::erase_if(side->ending, [&peer](const auto& one) {
     return one.first == peer.node_id && one.second != peer.run();

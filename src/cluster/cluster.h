@@ -190,8 +190,14 @@ class Cluster final : private MetaTable {
   // Core 0: ends the process when this node's data directory is a copy, and its node runs
   // elsewhere.
   void LookForOriginal(Side* side);
-  // Core 0: has all cores send their clients away once this node is known to be removed.
+  // Core 0: has all cores Withdraw once this node is known to be removed.
   void LookForRemoval(Side* side);
+  // Sends the core's clients away, closes its links, and takes it out of its groups. The nodes that
+  // a recovery has left behind may be a majority, and would otherwise go on committing.
+  void Withdraw(Side* side);
+  static bool HasWithdrawn(const Side& side) {
+    return side.core->redirect_after_removal != nullptr;
+  }
   // See Core::redirect_after_removal.
   std::string RedirectOf(const engine::Client& client) const;
   // The start of the refusal by which a removed node learns of that.

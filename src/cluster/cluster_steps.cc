@@ -76,6 +76,8 @@ void Cluster::Tick(Side* side) {
                                   .has_distant_members = !plans.roles.standby_zones.empty()};
   for (const auto& partition : side->core->partitions()) {
     partition->replica()->SetGeography(geography);
+    // It may be the child of a split, or have been frozen.
+    if (HasWithdrawn(*side)) partition->replica()->Retire();
     if (partition->is_sealed_for_good() || !engine_->map().Serves(partition->id())) continue;
     if (!partition->ready()) {
       HandOn(side, partition.get(), disk_hangs);
@@ -242,7 +244,8 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
     if (side->view->version < kVersionWithReady) break;
     const std::optional<raft::PeerStatus> status = group.StatusOf(id);
     const bool caught_up = status.has_value() && status->active && status->promotable;
-    if (caught_up || Contains(known.ready, id)) ready.push_back(id);
+    // A former voter has its copy, also while it is down.
+    if (caught_up || HasFullCopy(*side->view, id, partition.id())) ready.push_back(id);
   }
   // A learner that came and went between two reports can't leave as of the first. One whose
   // addition was never committed can leave only when it knows of a later term (raft/leave.cc).
@@ -317,17 +320,21 @@ void Cluster::LookForOriginal(Side* side) {
 
 // The meta group removes a node before it records that, so only its peers' refusals tell it.
 void Cluster::LookForRemoval(Side* side) {
-  if (side->core->redirect_after_removal) return;
+  if (HasWithdrawn(*side)) return;
   if (!side->core->transport()->IsRefusedWith(RemovalOf(node_))) return;
   LogWarning("this node was removed from the cluster, and sends its clients away: stop it");
-  const auto send_away = [this](engine::Core& core) {
-    core.redirect_after_removal = [this](const engine::Client& one) { return RedirectOf(one); };
-    engine::CloseListeners(core);
-  };
-  send_away(*side->core);
+  Withdraw(side);
   for (uint32_t i = 1; i < engine_->cores(); ++i) {
-    side->core->Post(i, [send_away, core = sides_[i]->core] { send_away(*core); });
+    side->core->Post(i, [this, other = sides_[i].get()] { Withdraw(other); });
   }
+}
+
+void Cluster::Withdraw(Side* side) {
+  engine::Core& core = *side->core;
+  core.redirect_after_removal = [this](const engine::Client& one) { return RedirectOf(one); };
+  engine::CloseListeners(core);
+  UpdatePeers(side);
+  for (const auto& partition : core.partitions()) partition->replica()->Retire();
 }
 
 bool Cluster::HasTriedAllNodes() {

@@ -96,18 +96,16 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
             [self = shared_from_this()](bool is_there) { self->Seen(is_there, Status::Ok()); });
         continue;
       }
-      core_->AtPartition(
-          id, [self = shared_from_this(), id, i, at](engine::Core& there) {
-            there.persister().ShowAt(there.FindPartition(id), self->holder_, at,
-                                     [self, i](std::shared_ptr<storage::Store> store) {
-                                       const bool is_there = store != nullptr;
-                                       const Status seen =
-                                           is_there ? self->viewer_.see(i, std::move(store))
-                                                    : Status::Ok();
-                                       self->core_->PostFromAnyThread(
-                                           [self, is_there, seen] { self->Seen(is_there, seen); });
-                                     });
-          });
+      core_->AtPartition(id, [self = shared_from_this(), id, i, at](engine::Core& there) {
+        there.persister().ShowAt(
+            there.FindPartition(id), self->holder_, at,
+            [self, i](std::shared_ptr<storage::Store> store) {
+              const bool is_there = store != nullptr;
+              const Status seen = is_there ? self->viewer_.see(i, std::move(store)) : Status::Ok();
+              self->core_->PostFromAnyThread(
+                  [self, is_there, seen] { self->Seen(is_there, seen); });
+            });
+      });
     }
   }
 
@@ -169,7 +167,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   const Viewer viewer_;
   bool over_ = false;
   CutPositions positions_;
-  size_t seen_ = 0;                            // stores
+  size_t seen_ = 0;  // stores
 };
 
 void AwaitCopies(engine::Core* core, int64_t until_ms,

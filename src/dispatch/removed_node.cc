@@ -49,8 +49,10 @@ bool SendAway(Client* client, const Command& command, Args args) {
 void CloseListeners(Core& core) {
   std::vector<uint64_t> listeners;
   for (const auto& [id, client] : core.clients()) {
+    // WAIT ends by itself, with an answer.
+    const bool waits = client->wait() != nullptr && !client->wait()->is_brief;
     if (client->subscribed() || client->tracking != nullptr || client->has_feeds() ||
-        client->is_fed()) {
+        client->is_fed() || waits) {
       listeners.push_back(id);
     }
   }

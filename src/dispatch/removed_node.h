@@ -27,8 +27,8 @@ inline constexpr std::string_view kNodeRemoved =
 // REQUIRES: Core::redirect_after_removal is set, and the arity fits.
 bool SendAway(Client* client, const Command& command, Args args);
 
-// Closes the core's clients that wait for messages, invalidations, changes or a replica's stream,
-// since none will come.
+// Closes the core's clients that wait for keys, locks, messages, invalidations, changes or a
+// replica's stream, since none will come.
 void CloseListeners(Core& core);
 
 }  // namespace holdfast::engine

@@ -86,6 +86,8 @@ Error Call::Admit() {
   if (is_from_browser_) return {Code::kPermissionDenied, "browsers may not use the etcd port"};
   if (!is_post_ && !method_->is_page())
     return {Code::kUnimplemented, "Method Not Allowed: use POST"};
+  // Pages such as /health say for themselves what is wrong.
+  if (core().redirect_after_removal && !method_->is_page()) return kRemoved;
   if (connection_->is_ending()) return kStopped;
   const Error unknown = connection_->FindUser(token_, &user_);
   if (unknown && !method_->is_open) return unknown;

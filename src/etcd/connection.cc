@@ -137,6 +137,7 @@ void Connection::Flush() {
 }
 
 void Connection::Tick(int64_t now_ms) {
+  if (core->redirect_after_removal) End();
   // No call comes or goes by that.
   for (Call* const call : calls_) call->Tick();
   const int64_t timeout_ms = core->config().timeout_s * 1000;

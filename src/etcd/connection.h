@@ -29,7 +29,8 @@ class Connection final : public engine::Client, public net::ConnectionHandler {
 
   // Once a second.
   void Tick(int64_t now_ms);
-  // The node is about to end: calls that last are finished, and it closes behind the others.
+  // The node is about to end, or was removed: calls that last are finished, and it closes behind
+  // the others.
   void End();
 
   // ---- For its calls

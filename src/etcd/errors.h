@@ -55,6 +55,7 @@ inline constexpr Error kNoLeader{Code::kUnavailable, "etcdserver: no leader"};
 inline constexpr Error kLeaderChanged{Code::kUnavailable, "etcdserver: leader changed"};
 inline constexpr Error kInDoubt{Code::kUnavailable, "etcdserver: request timed out, possibly due to previous leader failure"};
 inline constexpr Error kStopped{Code::kUnavailable, "etcdserver: server stopped"};
+inline constexpr Error kRemoved{Code::kUnavailable, "etcdserver: the member has been permanently removed from the cluster"};
 // clang-format on
 
 // "ETCD 3 etcdserver: key not found": as the reply of a command.

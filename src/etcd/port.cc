@@ -142,6 +142,8 @@ void Port::Advance(const std::string& prefix, bool may_keep) {
 }
 
 bool Port::HasNoLeader(std::string_view prefix) const {
+  // What a removed node has heard of leaders is out of date.
+  if (core_->redirect_after_removal) return true;
   return core_->engine().map().OfKey(prefix).standing->leader() == raft::kNoNode;
 }
 

@@ -105,6 +105,7 @@ class Group::Core {
   void On(const PeerGone& gone);
   void On(const Leave& leave);
   void On(const LeadFirst& first);
+  void On(const Retire&);
   void FinishUpdate(const Standing& before);
   void CheckInvariants() const;
 
@@ -255,6 +256,7 @@ class Group::Core {
 
   const GroupConfig config_;
   Geography geography_;
+  bool is_retired_ = false;
   // The last committed configuration and all behind it; the last one is in force.
   std::vector<Configuration> configurations_;
   Membership membership_;

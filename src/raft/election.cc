@@ -5,6 +5,7 @@
 // dead node's groups mostly get the same leader. A pre-vote may reach a voter just before that one
 // notices the loss, so it is repeated at short intervals. After that, timeouts are random.
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "raft/core.h"
@@ -21,7 +22,7 @@ constexpr uint32_t kQuickTries = 3;
 // still go by an earlier configuration: they need its vote, and don't get it if its log is longer
 // than theirs (Raft dissertation, section 4.2.2).
 bool Group::Core::MayCampaign() const {
-  if (HasForgotten() || has_left()) return false;
+  if (HasForgotten() || has_left() || is_retired_) return false;
   return std::any_of(configurations_.begin(), configurations_.end(),
                      [this](const auto& c) { return IsVoterOf(c.membership, config_.self); });
 }
@@ -121,6 +122,11 @@ void Group::Core::Campaign(bool transfer) {
 
 void Group::Core::On(const LeadFirst& first) {
   if (hard_state_.term == first.founded_term && leader_ == kNoNode && MayCampaign()) Campaign(true);
+}
+
+void Group::Core::On(const Retire&) {
+  if (std::exchange(is_retired_, true)) return;
+  BecomeFollower(hard_state_.term, kNoNode);
 }
 
 void Group::Core::AskForVotes(MessageKind kind, uint64_t term, bool transfer) {

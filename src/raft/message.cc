@@ -106,6 +106,7 @@ bool Group::Core::MatchTerm(const Message& message) {
 }
 
 void Group::Core::On(const Message& message) {
+  if (is_retired_) return;
   if (!IsSensible(message) || !MatchTerm(message)) return;
   switch (message.kind) {
     case MessageKind::kPreVote:

@@ -265,6 +265,7 @@ void Group::Core::FinishUpdate(const Standing& before) {
 }
 
 void Group::Core::CheckInvariants() const {
+  CHECK(!is_retired_ || role_ == Role::kFollower);
   CHECK(log_.base().index <= applied_index_);
   CHECK(applied_index_ <= commit_index_);
   CHECK(applied_index_ <= durable_index_);

@@ -326,10 +326,14 @@ struct LeadFirst {
   uint64_t founded_term = 0;
 };
 
+// The cluster has given this node up, although the group's log may still have it as a member. It
+// steps down, and for the rest of its run it neither campaigns nor takes a message.
+struct Retire {};
+
 // A Message is an event, too: it came from a peer.
 using Event = std::variant<Tick, Propose, Persisted, ReadIndex, Compact, Message, ChangeMembership,
                            TransferLeadership, EndTransferWait, SnapshotStatus, InstallSnapshot,
-                           PeerAlive, PeerGone, Leave, LeadFirst>;
+                           PeerAlive, PeerGone, Leave, LeadFirst, Retire>;
 
 // --- Updates -----------------------------------------------------------------------------------
 

@@ -94,6 +94,10 @@ void Replica::Deliver(raft::Message message) {
   if (!frozen_) Step(raft::Event(std::move(message)));
 }
 
+void Replica::Retire() {
+  if (!frozen_) Step(raft::Retire{});
+}
+
 void Replica::NoteAlive(raft::NodeId from, uint64_t leads) {
   if (!frozen_) Step(raft::PeerAlive{from, leads});
 }

@@ -92,6 +92,8 @@ class Replica {
   // A message of this group has come from another node.
   void Deliver(raft::Message message);
 
+  // See raft::Retire. Ignored while frozen, when the node doesn't lead.
+  void Retire();
   // See raft::PeerAlive.
   void NoteAlive(raft::NodeId from, uint64_t leads);
 

@@ -44,6 +44,7 @@ struct Seed {
   std::optional<EmptyNode> node;         // while it says that it belongs to no cluster
   std::optional<uint64_t> asked_ms;      // since it was asked to let this node in
   std::optional<uint64_t> copied_at_ms;  // when it began to say that this node runs already
+  uint64_t cluster_id = 0;               // the last one that it was seen to belong to
   std::string state = "no answer yet";   // for the log
 };
 
@@ -82,6 +83,7 @@ class Bootstrap final : public transport::PeerHandler {
                                      " belongs to a cluster, and the data directory holds data of "
                                      "its own: join with an empty one"));
     } else {
+      NoteCluster(seed, link.peer().cluster_id);
       seed->asked_ms = 0;
       seed->state = "it was asked to let this node in";
       link.Send(transport::ItemKind::kJoin,
@@ -169,6 +171,19 @@ class Bootstrap final : public transport::PeerHandler {
     LogWarning("a node of a cluster dials this address: {}", peer.cluster_address);
     AddSeed(peer.cluster_address);
     seeds_.back()->called = true;
+  }
+
+  void NoteCluster(Seed* seed, uint64_t cluster_id) {
+    if (std::exchange(seed->cluster_id, cluster_id) == cluster_id) return;
+    for (const auto& other : seeds_) {
+      if (other->cluster_id == 0 || other->cluster_id == cluster_id) continue;
+      LogWarning(
+          "{} belongs to cluster {}, and {} to cluster {}. This node joins the first that lets it "
+          "in: if that is the wrong one, stop its nodes, and start this one again with an empty "
+          "directory",
+          seed->address, FormatId(cluster_id), other->address, FormatId(other->cluster_id));
+      return;
+    }
   }
 
   void Welcome(transport::AcceptedPeer accepted) {
