@@ -221,6 +221,11 @@ void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
           ", and this Holdfast reads versions up to " + std::to_string(kProtocolMax) +
           ": install the one that the other nodes have");
   }
+  if (view->is_rehearsal && !side->view->is_rehearsal && side->core->number() == 0) {
+    LogWarning(
+        "this cluster is a rehearsal: the one that it was recovered from may serve, too, and grant "
+        "the same locks. To take over for good, run --recover again without --rehearsal");
+  }
   const bool raised = view->version > side->view->version;
   // The newest record of an address counts, and what was heard after it.
   std::erase_if(side->moved, [&view, side](const auto& moved) {
@@ -308,6 +313,9 @@ std::string Cluster::RemovalOf(raft::NodeId node) {
 }
 
 Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const {
+  // The handshake refuses such a node anyway, without making it withdraw.
+  const bool is_foreign = peer.cluster_id != 0 && peer.cluster_id != credentials_.self.cluster_id;
+  if (is_foreign && side.view->is_rehearsal) return Status::Ok();
   const NodeRecord* record = side.view->Find(peer.node_id);
   // A recovery may never have heard of a lost node.
   if ((record != nullptr && record->state == NodeState::kRemoved) ||

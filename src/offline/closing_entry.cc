@@ -229,6 +229,14 @@ Result<std::string> CloseMeta(storage::Store* store,
   }
   RenewNodes(members, &records, recovery);
   if (recovery->old_cluster_id != 0) records.Put(cluster::FormerKey(recovery->old_cluster_id), "1");
+  recovery->is_rehearsal = options.is_rehearsal;
+  if (options.is_rehearsal != records.view().is_rehearsal) {
+    records.Put(cluster::kRehearsalKey, options.is_rehearsal ? "1" : "0");
+  }
+  // An older release would take it for a real recovery.
+  if (options.is_rehearsal && records.view().version < kProtocolWithRehearsals) {
+    records.Put(cluster::kVersionKey, cluster::EncodeVersion(kProtocolWithRehearsals));
+  }
   const auto is_standby = [&](const auto& one) {
     return records.view().plans.IsStandby(one.first);
   };

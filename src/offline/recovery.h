@@ -61,7 +61,8 @@ struct RecoveryOptions {
       {};  // by default kDefaultSequenceLeap, or as in a restore
   // What slots are made of if no node has them; null: nothing. Without a value they are an error.
   std::optional<const backup::Contents*> missing_from = {};
-  int64_t factor = 0;  // the new replication-factor; 0: the one that is recorded
+  int64_t factor = 0;         // the new replication-factor; 0: the one that is recorded
+  bool is_rehearsal = false;  // the old cluster is to go on serving
 };
 
 struct RecoveredGroup {
@@ -91,9 +92,10 @@ struct Recovery {
   std::map<raft::NodeId, std::string> removed;  // nodes of the old cluster, with their addresses
   uint64_t cluster_id = 0;                      // the new one
   uint64_t old_cluster_id = 0;
-  int64_t clock_ms = 0;       // the time of the recovery, since 1970
-  uint64_t revision = 0;      // the next ones are above it
-  size_t factor = 0;          // see cluster::FactorOf
+  int64_t clock_ms = 0;   // the time of the recovery, since 1970
+  uint64_t revision = 0;  // the next ones are above it
+  size_t factor = 0;      // see cluster::FactorOf
+  bool is_rehearsal = false;
   bool ends_standby = false;  // standby-zones is cleared
   std::vector<LeaptSequence> sequences;
   std::set<uint32_t> torn;  // partitions that lose their part of a local transaction

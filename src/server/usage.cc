@@ -67,6 +67,8 @@ constexpr Form kForms[] = {
     {kRecover, "--recover DIR [--yes] [--sequence-leap N] [--with DIR]...",
      "the same, but the node becomes the only member. --with: take from another node what it has "
      "more of"},
+    {kRecover, "--recover ... --rehearsal",
+     "either of these as a test, on copies of the directories: the old cluster goes on serving"},
 };
 
 constexpr size_t kTextColumn = 18;

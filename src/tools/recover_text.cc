@@ -278,7 +278,11 @@ std::string DescribeRecovery(const offline::Recovery& recovery) {
     text += "\nStores that are damaged, or have more than is kept, stay until you delete them:\n";
     for (const std::string& path : recovery.set_aside) text += "  " + path + '\n';
   }
-  if (!recovery.removed.empty()) {
+  if (recovery.is_rehearsal) {
+    text +=
+        "\nThis is a rehearsal: the old cluster goes on serving, and grants the same locks. Keep\n"
+        "its clients away from the new one. These directories can't return to the old cluster.\n";
+  } else if (!recovery.removed.empty()) {
     text += "\nThe new cluster refuses the other nodes of the old one:\n";
     for (const auto& [id, address] : recovery.removed)
       text += "  " + cluster::FormatId(id) + " at " + address + '\n';

@@ -49,6 +49,8 @@ Result<bool> TakeRecoverFlag(int argc, const char* const* argv, int* i, ToolCall
                              std::vector<std::string>* others) {
   if (std::string_view(argv[*i]) == "--yes") {
     call->yes = true;
+  } else if (std::string_view(argv[*i]) == "--rehearsal") {
+    call->recovery.is_rehearsal = true;
   } else if (const auto leap = ValueOf("--sequence-leap", argc, argv, i)) {
     RETURN_IF_ERROR(ParseSequenceLeap(*leap, &call->recovery.sequence_leap.emplace()));
   } else if (const auto other = ValueOf("--with", argc, argv, i)) {
@@ -162,7 +164,9 @@ Status ReportAndCommit(const ToolCall& call, offline::Drafts drafts, SayToAll sa
   RETURN_IF_ERROR(say(DescribeRecovery(recovery.value())));
   if (!call.yes) {
     return Status::InvalidArgument(
-        "nothing was changed. If the other nodes are lost for good, say so with --yes");
+        call.recovery.is_rehearsal
+            ? "nothing was changed. To take these directories out of their cluster, add --yes"
+            : "nothing was changed. If the other nodes are lost for good, say so with --yes");
   }
   const Status committed = offline::Commit(members, recovery.value().cluster_id);
   if (committed.ok()) return say(DescribeNewCluster(recovery.value()) + start);
@@ -195,7 +199,8 @@ Status RecoverInPlace(const ToolCall& call, const char* const* environment) {
                                       {.may_write = call.yes, .scrubs = call.survivors.size() > 1});
   RETURN_IF_ERROR(own.status());
   const std::string terms =
-      fmt::format("--recover{} --sequence-leap {}{}{} --survivors", call.yes ? " --yes" : "",
+      fmt::format("--recover{}{} --sequence-leap {}{}{} --survivors", call.yes ? " --yes" : "",
+                  call.recovery.is_rehearsal ? " --rehearsal" : "",
                   call.recovery.sequence_leap.value_or(offline::kDefaultSequenceLeap),
                   call.missing_from.empty() ? "" : " --missing-from ", call.missing_from);
   const Status status = Meet(

@@ -268,6 +268,7 @@ Status ViewBuilder::Put(std::string_view key, std::string_view value) {
   if (IsPlaceKey(key)) return view_.plans.Take(key, value);
   if (uint64_t id; key.starts_with(kFormerPrefix) && ParseId(key.substr(kFormerPrefix.size()), &id))
     view_.former_clusters.push_back(id);
+  if (key == kRehearsalKey) view_.is_rehearsal = value == "1";
   if (key == kVersionKey) return DecodeVersion(value, &view_.version);
   TakeRole(key, value, &view_.plans.roles);
   return Status::Ok();  // of a later version

@@ -14,6 +14,7 @@
 //                     3 <epoch> <voters> <learners> <ready> <term>      from kVersionWithTerm on
 //   version           1 <number>                         what all members can read
 //   former/<id>       1                                  a cluster that this one was recovered from
+//   rehearsal         1, or 0 after a real recovery      the former clusters go on serving
 //   place/…           see cluster/placement/plans.h
 //   shape             see request/shape.h; <n> above is the id of a group
 //
@@ -93,6 +94,7 @@ inline constexpr uint16_t kVersionWithTerm = 6;
 
 std::string NodeKey(raft::NodeId id);
 std::string FormerKey(uint64_t cluster_id);
+inline constexpr std::string_view kRehearsalKey = "rehearsal";
 std::string PartitionKey(uint32_t partition);
 // False unless `key` is what NodeKey makes.
 [[nodiscard]] bool ParseNodeKey(std::string_view key, raft::NodeId* id);
@@ -112,6 +114,7 @@ struct View {
   uint16_t version = kFirstVersion;
   Plans plans;
   std::vector<uint64_t> former_clusters = {};
+  bool is_rehearsal = false;  // no node of another cluster is told that it was removed
 
   // nullptr when the node was never part of the cluster.
   const NodeRecord* Find(raft::NodeId id) const;
