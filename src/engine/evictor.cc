@@ -66,6 +66,9 @@ bool Evictor::Tick() {
   // The other cores compare.
   for (const auto& partition : core_->partitions()) partition->eviction().LookForVictim();
   if (!OverMaxmemory(*core_)) return false;
+  // No key goes while values can leave memory instead.
+  const auto may_drop = [](const auto& partition) { return partition->values().MayDropMore(); };
+  if (std::ranges::any_of(core_->partitions(), may_drop)) return false;
   // A core with keys that are used less evicts at its own tick.
   const int64_t own = core_->NextVictimNow();
   Engine& engine = core_->engine();

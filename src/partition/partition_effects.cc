@@ -11,6 +11,16 @@
 #include "partition/txn/workspace.h"
 
 namespace holdfast::engine {
+namespace {
+
+// Whether the key's value outlasts the effect, which has only a part of it.
+bool KeepsValue(const data::Effect& effect, const data::Object* existing) {
+  using enum data::EffectKind;
+  return existing != nullptr &&
+         (effect.kind == kPatch || effect.kind == kElements || effect.kind == kMeta);
+}
+
+}  // namespace
 
 void Partition::Append(const data::Effect& effect, const data::Author& author,
                        const std::shared_ptr<std::string>* buffer) {
@@ -51,6 +61,9 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
     is_undated_ = true;
   }
   if (history != nullptr) is_undated_ |= history->is_numbered;
+  if (KeepsValue(*effect, key->object)) {
+    values_.NoteChange(*key->database, *key->object, effect->hash);
+  }
   if (in_memory) {
     key->object = EmitUnlogged(*effect, key->object, author);
   } else if (history != nullptr && effect->kind != data::EffectKind::kPut &&
@@ -89,6 +102,8 @@ data::SessionId Partition::Adopt(data::Effect effect, int64_t now_ms) noexcept {
   if (effect.history.id != 0) histories_.NoteChange(effect.history.id, effect.meta.revision);
   effect.hash = key.hash;
   const bool in_memory = keyspace_->map().IsInMemory(db);
+  if (KeepsValue(effect, existing))
+    values_.NoteChange(*keyspace_->Logical(db), *existing, key.hash);
   if (!in_memory) Append(effect, effect.author);
   data::Object* const object = in_memory ? EmitUnlogged(effect, existing, effect.author)
                                          : keyspace_->Apply(effect, existing);

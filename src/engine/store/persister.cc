@@ -24,9 +24,6 @@ constexpr uint64_t kCompactStep = uint64_t{32} << 20;
 // level and what they overlap with in the next. More than that waits for room
 // (storage/fs/disk_room.h).
 constexpr uint64_t kMaxCompactionBytes = uint64_t{256} << 20;
-// Values that are read at once, and pieces of so many that wait for the reading thread.
-constexpr size_t kReadAtOnce = 32;
-constexpr size_t kMaxReads = 64;
 
 // What one entry counts at most of persist-queue-limit: others still have room beside a value that
 // is larger than all of it.
@@ -76,20 +73,7 @@ void Persister::Add(Partition* partition, data::PersistJob job) {
   pending_load_ += job.load;
   data::AppendJob(&slot->pending, std::move(job));
   if (HasMuch(*slot)) WriteAllowed(slot);
-}
-
-// A value can leave memory only when the store has it, so the queues of all cores together get half
-// of the room that there is above resident-memory.
-uint64_t Persister::QueueLimit() const {
-  constexpr uint64_t kLeastRoom = uint64_t{64} << 20;
-  constexpr uint64_t kLeastLimit = uint64_t{1} << 20;
-  const Config& config = core_->config();
-  const uint64_t resident = config.resident_memory_bytes;
-  if (resident == 0) return config.persist_queue_limit_bytes;
-  uint64_t room = std::max(resident, kLeastRoom);
-  if (config.maxmemory_bytes > resident) room = std::min(room, config.maxmemory_bytes - resident);
-  return std::min(config.persist_queue_limit_bytes,
-                  std::max(kLeastLimit, room / 2 / core_->engine().cores()));
+  WriteForChangedValues();
 }
 
 // Of many partitions none may have much by itself, and the core stops reading at the limit.
@@ -101,25 +85,18 @@ size_t Persister::piece_bytes() const {
   return core_->WhyNoNewRecords().empty() ? data::kPieceBytes : 0;
 }
 
-bool Persister::saturated() const { return pending_load_ > QueueLimit(); }
-
 bool Persister::TakesMore(Partition* partition) const {
   const Slot* slot = Find(partition);
   // It may be held until it has just the entries that are still to come.
   if (slot->hold.has_value()) return true;
-  return !saturated() &&
+  return !QueueIsFull() &&
          partition->replica()->group().committed_bytes_after(slot->pending.applied_index) <=
              core_->config().persist_queue_limit_bytes;
 }
 
-void Persister::TellCaughtUp() {
-  if (saturated()) return;
-  for (const auto& slot : slots_) slot->partition->values().StoreCaughtUp();
-}
-
 bool Persister::WriteIsDue(const Slot& slot) const {
   // Nothing more comes while everybody waits for the stores.
-  if (saturated() || slot.pending.bytes >= core_->config().flush_max_bytes) return true;
+  if (QueueIsFull() || slot.pending.bytes >= core_->config().flush_max_bytes) return true;
   // Also when there are only entries without effects: the log's files stay until then.
   return slot.oldest_ms != 0 &&
          core_->clock().MonotonicMs() - slot.oldest_ms >= core_->config().flush_interval_ms;
@@ -140,7 +117,7 @@ void Persister::StayBehind(std::optional<int64_t> until_ms) {
 
 bool Persister::StaysBehind(const Slot& slot) const {
   return until_ms_.has_value() && !slot.partition->is_meta() && !slot.hold.has_value() &&
-         !saturated() && !core_->DiskIsFull();
+         !QueueIsFull() && !core_->DiskIsFull();
 }
 
 void Persister::WriteAllowed(Slot* slot) {
@@ -170,6 +147,7 @@ void Persister::Write(Slot* slot) {
 void Persister::WriteJob(Slot* slot, data::PersistJob due) {
   auto job = std::make_shared<data::PersistJob>(std::move(due));
   job->piece_bytes = piece_bytes();
+  slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;
   ++writing_;
   const bool posted = thread_.TryPost([this, slot, job] {
@@ -191,6 +169,7 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   slot->writing = false;
   --writing_;
   slot->stored_index = index;
+  slot->changed_bytes = 0;
   slot->store_bytes = store_bytes;
   slot->written_bytes += stats.bytes_written;
   slot->written_ms = core_->clock().MonotonicMs();
@@ -233,6 +212,7 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   // After Tidy, or a short queue would leave it no turn.
   if (HasMuch(*slot)) WriteAllowed(slot);
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
+  if (stats.effects > 0) DropValues();
   TellCaughtUp();
 }
 
@@ -326,53 +306,6 @@ void Persister::ContinueRebuild(Slot* slot) {
   });
   CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
   slot->rebuild.reset();
-}
-
-void Persister::LoadValues(Partition* partition, ValueRequest request) {
-  Slot* slot = Find(partition);
-  if (request.after_flush) {
-    request.after_flush = false;
-    ++slot->reading;
-    Flush([this, slot, partition, request = std::move(request)]() mutable {
-      --slot->reading;
-      LoadValues(partition, std::move(request));
-    });
-    return;
-  }
-  for (size_t i = 0; i < request.values.size(); i += kReadAtOnce) {
-    const size_t end = std::min(i + kReadAtOnce, request.values.size());
-    Reading piece{slot, {request.period, false, {}}};
-    for (size_t k = i; k < end; ++k) piece.request.values.push_back(std::move(request.values[k]));
-    ++slot->reading;
-    if (slot->store == nullptr) {
-      slot->put_off.push_back(std::move(piece));
-    } else {
-      reads_.push_back(std::move(piece));
-    }
-  }
-  PumpReads();
-}
-
-void Persister::PumpReads() {
-  while (!reads_.empty() && reader_.pending() < kMaxReads) {
-    auto piece = std::make_shared<Reading>(std::move(reads_.front()));
-    reads_.pop_front();
-    const data::CollectionOptions options = piece->slot->partition->keyspace().collection_options();
-    const bool posted =
-        reader_.TryPost([this, piece, options, store = piece->slot->store]() mutable {
-          auto loaded = std::make_shared<LoadedValues>();
-          const Status status =
-              ReadValues(store.get(), std::move(piece->request), options, loaded.get());
-          if (!status.ok()) Fatal("LevelDB read failed, ending: " + status.message());
-          store.reset();  // from then on the loop may lend it
-          core_->PostFromAnyThread([this, slot = piece->slot, loaded] {
-            --slot->reading;
-            slot->partition->values().TakeValues(std::move(*loaded));
-            PumpReads();
-          });
-        });
-    CHECK_MSG(posted, "the loop alone posts reads, and has seen room");
-  }
 }
 
 Persister::Slot* Persister::Find(const Partition* partition) const {

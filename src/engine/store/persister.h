@@ -45,8 +45,8 @@ class Persister {
   void Pump(bool force);
   // The same for one partition, whether it is due or not.
   void WriteNow(const Partition* partition) { Write(Find(partition)); }
-  // Lets requests run that wait for the stores, if these aren't behind any more. Not inside of
-  // anything that uses partitions.
+  // Lets requests run that wait for the stores or for values, if the stores aren't behind any more.
+  // Not inside of anything that uses partitions.
   void TellCaughtUp();
   // Everything committed so far is written and synced, then `done` runs on the loop thread.
   void Flush(absl::AnyInvocable<void()> done);
@@ -67,8 +67,8 @@ class Persister {
 
   // Bytes of entries that are committed and not yet in the store.
   uint64_t pending_bytes() const { return pending_bytes_; }
-  // Whether that is so much that the core must stop taking in work. One large value alone isn't,
-  // however large.
+  // Whether the core must stop taking in work: that is too much, or too many changed values can't
+  // leave memory. One large entry alone isn't too much, however large.
   bool saturated() const;
   // Whether the partition may follow on. A leader is confirmed no more entries while the stores are
   // behind, or when the partition has committed much that isn't final until other partitions have
@@ -144,6 +144,9 @@ class Persister {
   std::shared_ptr<storage::Store> Remove(const Partition* partition);
 
  private:
+  // Pieces of value requests that are being read, or have been and wait for room in memory.
+  static constexpr size_t kMaxReads = 64;
+
   std::atomic<uint64_t> keys_to_free_{0};
   std::atomic<uint64_t> keys_freed_{0};
 
@@ -169,6 +172,7 @@ class Persister {
     uint64_t BufferedBytes() const;
     int64_t oldest_ms = 0;  // monotonic; when the oldest pending entry came; 0: there is none
     bool writing = false;
+    uint64_t changed_bytes = 0;  // ColdValues::changed_bytes of the job that is being written
     // Dead records are to be looked for once the store has reached this index.
     std::optional<uint64_t> collect_at;
     bool in_pass = false;      // a pass has begun and goes on
@@ -204,6 +208,11 @@ class Persister {
     };
     std::optional<Hold> hold;
   };
+  // A piece that was read.
+  struct Arrival {
+    Slot* slot;
+    LoadedValues loaded;
+  };
   struct Waiter {
     std::map<Slot*, uint64_t> indexes;
     absl::AnyInvocable<void()> done;
@@ -213,7 +222,7 @@ class Persister {
   uint64_t QueueLimit() const;
   // Whether so much waits that it is written before its time.
   bool HasMuch(const Slot& slot) const;
-  void PumpReads();
+  bool QueueIsFull() const { return pending_load_ > QueueLimit(); }
   bool WriteIsDue(const Slot& slot) const;
   void Write(Slot* slot);
   bool StaysBehind(const Slot& slot) const;
@@ -243,6 +252,20 @@ class Persister {
   void Tidy(Slot* slot);
   void CheckWaiters();
 
+  // ---- persister_values.cc
+  // How far memory may go above resident-memory. REQUIRES: that is set.
+  uint64_t Gap() const;
+  // Whether memory has filled more than this part of the gap, while changed values take much.
+  bool ChangedValuesFill(double part) const;
+  void WriteForChangedValues();
+  // Whether so much has come into memory that DropValues is due again.
+  bool MemoryHasGrown();
+  void DropValues();
+  void PumpReads();
+  // Gives partitions what was read, as far as memory has room. Not inside of anything that uses
+  // partitions.
+  void DeliverValues();
+
   Core* const core_;
   std::vector<std::unique_ptr<Slot>> slots_;
   // Of all partitions that were removed: it has no store, and is never free.
@@ -255,7 +278,9 @@ class Persister {
   bool compacting_ = false;  // one piece at a time, whatever the number of partitions
   int64_t last_flush_unix_s_ = 0;
   data::PersistStats stats_;
-  std::deque<Reading> reads_;  // that wait for room
+  std::deque<Reading> reads_;     // that wait for the reading thread
+  std::deque<Arrival> arrivals_;  // that wait for room in memory
+  uint64_t least_memory_ = 0;     // in use since DropValues has last run
   std::mutex garbage_mutex_;
   // What FreeLater was given, with how many keys. One task frees all of it.
   std::vector<std::pair<std::shared_ptr<void>, size_t>> garbage_;  // guarded

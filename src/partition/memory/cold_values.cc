@@ -141,7 +141,9 @@ void ColdValues::RequestValues(std::vector<ColdValue> values) {
 
 void ColdValues::NoteCopy(const Key& copy, bool moves, uint64_t bytes) {
   copies_.Add(copy.object->created(), partition_->open_index_, bytes);
-  if (moves || host_->config().resident_memory_bytes != 0) return;
+  const bool has_limit = host_->config().resident_memory_bytes != 0;
+  if (moves && has_limit) changed_bytes_ += copy.object->MemoryBytes();
+  if (moves || has_limit) return;
   copies_.Expect(copy.object->created(), bytes);
   WantValues({ColdValueOf(*copy.database, *copy.object)}, nullptr);
 }
@@ -202,6 +204,8 @@ void ColdValues::Fill(const ColdValue& value, data::StoredRecord* record) {
   }
   if (!status.ok()) Fatal("a value that was dropped can't be read: " + status.message());
   ++host_->stats()->values_loaded;
+  // It can leave again as soon as its request has run.
+  if (!is_middle) next_drop_ms_ = 0;
   if (value.ends == data::kAllItems) Keep(*keyspace.FindRecord(value.record_key, &database));
 }
 

@@ -16,6 +16,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "data/keyspace.h"
@@ -39,7 +40,8 @@ class ColdValues {
         host_(host),
         smallest_dropped_(smallest_dropped),
         list_end_bytes_(list_end_bytes),
-        stored_revision_(stored_revision) {}
+        stored_revision_(stored_revision),
+        counted_after_(stored_revision) {}
 
   const StoreCopies& copies() const { return copies_; }
 
@@ -102,6 +104,16 @@ class ColdValues {
   // Takes values out of memory while it is above resident-memory; bounded work. Whether there is
   // more to do.
   bool DropValues();
+  // Whether memory is above resident-memory, and DropValues hasn't just looked in vain.
+  bool MayDropMore() const;
+  // The leader is about to change a part of the value, or its meta. However small the change is,
+  // the whole value stays in memory until the store has it. `hash`: of its key.
+  void NoteChange(const data::Database& database, const data::Object& object, uint64_t hash);
+  // The memory of the values that were changed so since the store last began to write. It is 0
+  // without resident-memory.
+  uint64_t changed_bytes() const { return changed_bytes_; }
+  // The store begins to write. Returns changed_bytes(), which starts again at 0.
+  uint64_t TakeChangedBytes();
 
  private:
   void RequestValues(std::vector<ColdValue> values);
@@ -119,6 +131,8 @@ class ColdValues {
   uint64_t DropMiddles();
   uint64_t DropMiddle(const std::string& record_key);
   uint64_t DropSome();  // how many records less memory holds
+  // Whether the value is of a kind and size that leaves memory at all.
+  bool IsWorthDropping(const data::Database& database, const data::Object& object) const;
   bool MayBeDropped(const data::Database& database, const data::Object& object) const;
 
   Partition* const partition_;
@@ -140,6 +154,8 @@ class ColdValues {
   std::string last_list_;                     // the record key after which DropMiddles goes on
   uint64_t load_period_ = 1;  // changes when what is being loaded isn't wanted any more
   uint64_t stored_revision_;
+  uint64_t counted_after_;  // a value with a later revision isn't added to changed_bytes_ again
+  uint64_t changed_bytes_ = 0;
   // Cold values up to this revision may exist only in the persister's jobs that aren't written yet.
   uint64_t followed_revision_ = 0;
   StoreCopies copies_;

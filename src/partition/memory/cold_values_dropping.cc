@@ -77,6 +77,23 @@ bool ColdValues::DropValues() {
   return dropped > 0;
 }
 
+bool ColdValues::MayDropMore() const {
+  return IsAboveLimit() && host_->clock().MonotonicMs() >= next_drop_ms_;
+}
+
+void ColdValues::NoteChange(const data::Database& database, const data::Object& object,
+                            uint64_t hash) {
+  if (object.revision() > counted_after_ || host_->config().resident_memory_bytes == 0) return;
+  // A kept value would stay even if the store had it.
+  if (kept_.contains(hash) || !IsWorthDropping(database, object)) return;
+  changed_bytes_ += object.MemoryBytes();
+}
+
+uint64_t ColdValues::TakeChangedBytes() {
+  counted_after_ = partition_->keyspace().max_revision();
+  return std::exchange(changed_bytes_, 0);
+}
+
 // Among millions of keys a scan would come to a growing queue too late.
 uint64_t ColdValues::DropMiddles() {
   std::set<std::string>& lists = partition_->keyspace().large_lists();
@@ -145,18 +162,23 @@ uint64_t ColdValues::DropSome() {
   return records;
 }
 
-bool ColdValues::MayBeDropped(const data::Database& database, const data::Object& object) const {
+bool ColdValues::IsWorthDropping(const data::Database& database, const data::Object& object) const {
   if (!data::MayBeCold(object.type()) || object.cold() || database.in_memory) return false;
+  if (object.in_history()) return false;
+  const data::Collection* collection = object.collection();
+  const size_t bytes = collection != nullptr ? collection->MemoryBytes() : object.value_size();
+  return bytes >= smallest_dropped_ && !database.IsIndexed(object.type(), object.key());
+}
+
+bool ColdValues::MayBeDropped(const data::Database& database, const data::Object& object) const {
+  if (!IsWorthDropping(database, object)) return false;
   const uint64_t released = partition_->keyspace().released_revision();
-  if (object.in_history() || std::max(object.revision(), released) > StoredUpTo()) return false;
+  if (std::max(object.revision(), released) > StoredUpTo()) return false;
   const data::ListObject* const list = data::ListOf(object);
   // One of a few huge items has no middle to give up.
   if (list != nullptr && list->WholeBytes() >= data::kBacklogBytes &&
       list->WholeBytes() / list->size() < data::kLargeListBytes)
     return false;
-  const data::Collection* collection = object.collection();
-  const size_t bytes = collection != nullptr ? collection->MemoryBytes() : object.value_size();
-  if (bytes < smallest_dropped_ || database.IsIndexed(object.type(), object.key())) return false;
   // Its expired elements are about to be deleted, and it may have been loaded for that.
   if (object.elements_position() != data::kNotInHeap &&
       Expirer::HasExpiredElements(database, &object, host_->NowMs())) {
