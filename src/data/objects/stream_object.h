@@ -28,10 +28,14 @@ struct StreamConsumer {
   std::string name;
   StreamConsumerValue times;
   absl::btree_set<StreamId> pending;
+  // When it last asked and got nothing. Only the node that ran that request knows it.
+  mutable int64_t asked_ms = 0;
 
   // There is no consumer of this name, but there are, or were, pending entries that belong to
   // nobody (StreamGroup::nobody).
   bool is_nobody() const { return name.empty() && times.seen_ms == 0; }
+  // When it last asked for entries, whether or not it got any.
+  int64_t seen_ms() const { return std::max(times.seen_ms, asked_ms); }
   // When it was last given an entry; StreamConsumerValue::kNever.
   int64_t active_ms() const { return times.active_ms.value_or(times.seen_ms); }
 };

@@ -14,6 +14,9 @@ using data::StreamKind;
 
 namespace {
 
+// By how much a consumer's idle time may be too long after a failover, or at a follower.
+constexpr int64_t kLogAttemptAfterMs = 60'000;
+
 // Whether the group has a record of this name, which may stand for nobody.
 bool HasRecord(const data::StreamGroup* group, std::string_view name) {
   return group != nullptr && group->consumers.contains(name);
@@ -219,13 +222,29 @@ void StreamChange::PutRequest(std::string_view name, std::optional<StreamId> id)
   changes_.Put(element, value);
 }
 
-void StreamChange::Emit(std::string_view event) {
+void StreamChange::Emit(std::string_view event, bool keep_revision) {
   if (!changed_ && changes_.empty()) return;
-  ctx_.Change(key_, data::ObjectType::kStream, changes_, data::EncodeStreamHead(head_));
+  ctx_.Change(key_, data::ObjectType::kStream, changes_, data::EncodeStreamHead(head_),
+              /*made=*/nullptr, keep_revision);
   if (!event.empty()) ctx_.Notify(*key_, engine::kStreamEvents, event);
   for (size_t i = 0; i < new_consumers_.size(); ++i) {
     ctx_.Notify(*key_, engine::kStreamEvents, "xgroup-createconsumer");
   }
+}
+
+void NoteAttempt(engine::ExecContext& ctx, engine::Key* key, std::string_view group,
+                 std::string_view name) {
+  const data::StreamConsumer* const consumer = StreamAt(*key)->Find(group)->Find(name);
+  const bool is_known = consumer != nullptr;
+  if (is_known) {
+    consumer->asked_ms = ctx.now_ms();
+    if (consumer->times.seen_ms > ctx.now_ms() - kLogAttemptAfterMs) return;
+    // The old record has one time, which also stands for the last entry that it was given.
+    if (!ctx.MembersReadNewRecords()) return;
+  }
+  StreamChange change(ctx, key, group);
+  change.PutConsumer(name, /*is_given=*/false);
+  change.Emit({}, /*keep_revision=*/is_known);
 }
 
 }  // namespace holdfast::commands

@@ -84,7 +84,8 @@ class StreamChange {
 
   // Makes the changes, if there are any, one effect; creates the key when it is missing. `event`:
   // the event for clients; empty: none. New consumers have an event of their own.
-  void Emit(std::string_view event);
+  // With `keep_revision` it is no change for clients that watch the key or wait for it.
+  void Emit(std::string_view event, bool keep_revision = false);
 
  private:
   void DropConsumer(std::string_view name);
@@ -105,5 +106,10 @@ class StreamChange {
   std::map<data::StreamId, std::optional<Pending>> pending_;  // changed ones; nullopt: deleted
   absl::flat_hash_set<std::string> new_consumers_;
 };
+
+// Notes that a consumer has asked for entries, perhaps in vain, and creates it if it is new. An
+// attempt is noted in memory, and at most once a minute in the log. REQUIRES: the group exists.
+void NoteAttempt(engine::ExecContext& ctx, engine::Key* key, std::string_view group,
+                 std::string_view name);
 
 }  // namespace holdfast::commands

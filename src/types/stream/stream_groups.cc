@@ -208,11 +208,6 @@ class Claim {
         StreamChange* change)
       : ctx_(ctx), stream_(stream), options_(options), change_(change), name_(ctx.args[3]) {}
 
-  // A consumer that got nothing is known to the group all the same.
-  void Finish(const StreamGroup& group) {
-    if (!seen_ && group.Find(name_) == nullptr) change_->PutConsumer(name_, /*is_given=*/false);
-  }
-
   // True when the consumer has it now. `pending`: its present state; nullopt: no consumer has it
   // yet.
   bool Take(StreamId id, const std::optional<StreamChange::Pending>& pending) {
@@ -452,8 +447,8 @@ void Xclaim(ExecContext& ctx) {
     }
   }
   ctx.reply.ArrayAt(mark, claimed);
-  claim.Finish(*group);
   change.Emit({});
+  NoteAttempt(ctx, &key, ctx.args[2], ctx.args[3]);
 }
 
 void Xautoclaim(ExecContext& ctx) {
@@ -491,8 +486,8 @@ void Xautoclaim(ExecContext& ctx) {
   ctx.reply.Raw(entries);
   ctx.reply.Array(gone.size());
   for (const StreamId id : gone) ReplyStreamId(ctx, id);
-  claim.Finish(*group);
   change.Emit({});
+  NoteAttempt(ctx, &key, ctx.args[2], ctx.args[3]);
 }
 
 constexpr std::string_view kXgroupHelp[] = {

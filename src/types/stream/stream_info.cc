@@ -75,7 +75,7 @@ void ReplyFullConsumer(ExecContext& ctx, const StreamGroup& group, const StreamC
   ctx.reply.Map(5);
   ctx.reply.Bulk("name");
   ctx.reply.Bulk(consumer.name);
-  ReplyNumber(ctx, "seen-time", consumer.times.seen_ms);
+  ReplyNumber(ctx, "seen-time", consumer.seen_ms());
   ReplyNumber(ctx, "active-time", consumer.active_ms());
   ReplyCount(ctx, "pel-count", consumer.pending.size());
   ctx.reply.Bulk("pending");
@@ -224,8 +224,7 @@ void XinfoConsumers(ExecContext& ctx) {
     ctx.reply.Bulk("name");
     ctx.reply.Bulk(name);
     ReplyCount(ctx, "pending", consumer->pending.size());
-    const int64_t seen_ms = consumer->times.seen_ms;
-    ReplyNumber(ctx, "idle", std::max<int64_t>(ctx.now_ms() - seen_ms, 0));
+    ReplyNumber(ctx, "idle", std::max<int64_t>(ctx.now_ms() - consumer->seen_ms(), 0));
     const int64_t active_ms = consumer->active_ms();
     const bool never = active_ms == data::StreamConsumerValue::kNever;
     ReplyNumber(ctx, "inactive", never ? -1 : std::max<int64_t>(ctx.now_ms() - active_ms, 0));

@@ -387,14 +387,6 @@ bool IsServed(const ReadOptions& options, const StreamRead& read) {
   return stream.size() > 0 && stream.entries().last_id() > after;
 }
 
-// A consumer is known to its group as soon as it has asked, even if there was nothing for it.
-void MeetConsumer(ExecContext& ctx, const ReadOptions& options, StreamRead* read) {
-  if (read->group->Find(options.consumer) != nullptr) return;
-  StreamChange change(ctx, &read->key, options.group);
-  change.PutConsumer(options.consumer, /*is_given=*/false);
-  change.Emit({});
-}
-
 // The request as it was, but with the ids that `$` meant. `+` is the last entry whenever it comes.
 std::vector<std::string> ArgsToWait(ExecContext& ctx, const ReadOptions& options,
                                     const std::vector<StreamRead>& reads) {
@@ -455,7 +447,7 @@ void ReadCommand(ExecContext& ctx, bool of_group) {
   }
   // Also when it waits: workers are counted by XINFO CONSUMERS.
   for (StreamRead& read : reads) {
-    if (of_group) MeetConsumer(ctx, options, &read);
+    if (of_group) NoteAttempt(ctx, &read.key, options.group, options.consumer);
   }
 }
 
