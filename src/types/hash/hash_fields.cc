@@ -51,14 +51,29 @@ void ExpireFields(ExecContext& ctx, bool relative, bool seconds) {
   ExpireElements(ctx, kTimedFields, &key, when, at_ms, fields);
 }
 
+// Looks for Valkey's NX and XX at args[i].
+Parsed TakeKeyCondition(ExecContext& ctx, size_t i, SetexOptions::MustBe* key_must_be) {
+  using MustBe = SetexOptions::MustBe;
+  const bool must_be_missing = EqualsIgnoreCase(ctx.args[i], "NX");
+  if (!must_be_missing && !EqualsIgnoreCase(ctx.args[i], "XX")) return Parsed::kNo;
+  if (*key_must_be != MustBe::kAnything) {
+    ctx.Error("ERR Only one of XX or NX arguments can be specified");
+    return Parsed::kError;
+  }
+  *key_must_be = must_be_missing ? MustBe::kMissing : MustBe::kThere;
+  return Parsed::kYes;
+}
+
 // `pairs`: fields and their values.
-bool ParseSetexOptions(ExecContext& ctx, SetexOptions* options, engine::Args* pairs) {
+bool ParseSetexOptions(ExecContext& ctx, SetexOptions* options, SetexOptions::MustBe* key_must_be,
+                       engine::Args* pairs) {
   for (size_t i = 2; i < ctx.args.size(); ++i) {
     if (BeginsFields(ctx, i, *pairs)) {
       if (!TakeElements(ctx, 2, "ERR invalid number of fields", {}, &i, pairs)) return false;
       continue;
     }
-    const Parsed parsed = TakeSetexOption(ctx, kTimedFields, &i, options);
+    Parsed parsed = TakeSetexOption(ctx, kTimedFields, &i, options);
+    if (parsed == Parsed::kNo) parsed = TakeKeyCondition(ctx, i, key_must_be);
     if (parsed == Parsed::kNo) {
       pairs->empty() ? ctx.Error("ERR unknown argument: " + std::string(ctx.args[i]))
                      : ctx.ErrorArity();
@@ -175,12 +190,15 @@ void Hgetex(ExecContext& ctx) {
 }
 
 void Hsetex(ExecContext& ctx) {
+  using MustBe = SetexOptions::MustBe;
   SetexOptions options;
+  MustBe key_must_be = MustBe::kAnything;
   engine::Args pairs;
-  if (!ParseSetexOptions(ctx, &options, &pairs)) return;
+  if (!ParseSetexOptions(ctx, &options, &key_must_be, &pairs)) return;
   Key key = ctx.FindForWrite(ctx.args[1]);
   if (!ctx.IsOrMissing(key, ObjectType::kHash)) return;
-  if (!ElementsAreAsWanted(options, key, pairs, /*stride=*/2)) {
+  const bool key_is_as_wanted = key_must_be != (key ? MustBe::kMissing : MustBe::kThere);
+  if (!key_is_as_wanted || !ElementsAreAsWanted(options, key, pairs, /*stride=*/2)) {
     ctx.reply.Integer(0);
     return;
   }
@@ -247,7 +265,7 @@ constexpr Row kHashFieldRows[] = {
         "| PERSIST] FIELDS numfields field [field ...]",
         "Reads fields, and can change when they expire", "O(N log M) for N of M fields"),
     Row("hsetex", Hsetex, -6, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.0.0",
-        "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+        "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
         "unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]",
         "Writes fields, with an optional condition and time to live",
         "O(N log M) for N of M fields"),
