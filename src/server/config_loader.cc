@@ -35,6 +35,8 @@ constexpr std::string_view kPrefix = "HOLDFAST_";
 constexpr std::string_view kFileVariable = "HOLDFAST_CONFIG";
 // What the file is a copy of, when a service was handed one. Faults name that, which people edit.
 constexpr std::string_view kSourceVariable = "HOLDFAST_CONFIG_SOURCE";
+// Where our client libraries find the nodes. A server and its programs may share an environment.
+constexpr std::string_view kClientsVariable = "HOLDFAST_NODES";
 
 Status Fault(const std::string& where, const std::string& what) {
   return Status::InvalidArgument(where + ": " + what);
@@ -269,6 +271,7 @@ Status ApplyVariables(Config* config, const char* const* environment, Faults* fa
     const std::string_view variable = text.substr(0, text.find('='));
     if (variable.size() == text.size()) continue;
     if (variable == kFileVariable || variable == kSourceVariable) continue;
+    if (variable == kClientsVariable) continue;
     const std::string_view value = text.substr(variable.size() + 1);
     if (!IsOfService(variable, value)) RETURN_IF_ERROR(faults->Note(apply(variable, value)));
   }
