@@ -42,6 +42,10 @@ bool IsDryrunSecret(Args args, size_t i) {
 
 }  // namespace
 
+bool IsPasswordRule(Args args, size_t i) {
+  return args[i].substr(0, 1).find_first_of(i == 2 ? ">" : "><#!") == 0;
+}
+
 bool IsSecret(const Command& command, Args args, size_t i) {
   if (command.parent.empty()) {
     if (command.name == "auth") return i > 0;
@@ -50,6 +54,7 @@ bool IsSecret(const Command& command, Args args, size_t i) {
   }
   // Rules may hold passwords. As in Redis none of them is shown.
   if (command.parent == "acl" && command.name == "setuser") return i > 1;
+  if (command.parent == "acl" && command.name == "deluser") return IsPasswordRule(args, i);
   if (command.parent == "acl" && command.name == "resttoken") return i > 2;
   if (command.parent == "acl" && command.name == "dryrun") return IsDryrunSecret(args, i);
   if (command.parent == "cluster" && command.name == "setusers") return i > 1;

@@ -15,6 +15,10 @@ inline constexpr std::string_view kRedacted = "(redacted)";
 // Whether args[i] is a password, or the user name with it.
 [[nodiscard]] bool IsSecret(const Command& command, Args args, size_t i);
 
+// Whether args[i] of ACL SETUSER or DELUSER has the form of a password or its hash. One is in the
+// place of the name if that was forgotten.
+[[nodiscard]] bool IsPasswordRule(Args args, size_t i);
+
 // The arguments as logs show them, secrets apart: cut as Redis's slow log does, to 32 arguments of
 // 128 bytes each.
 std::vector<std::string> ArgsToShow(const Command& command, Args args);
