@@ -283,8 +283,21 @@ void ConfigForget(SessionContext& ctx) {
   });
 }
 
+// The option only asks for them at a start: it may have been refused, and FLUSHDB sets them, too.
+std::string DatabasesInMemoryNow(Core& core) {
+  const uint32_t in_memory = core.engine().DatabasesInMemory();
+  std::string numbers;
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    if ((in_memory >> db & 1) != 0) numbers += (numbers.empty() ? "" : " ") + std::to_string(db);
+  }
+  return numbers;
+}
+
 void ConfigGet(SessionContext& ctx) {
-  const auto found = engine::MatchOptions(ctx.core.config(), ctx.args.subspan(2));
+  auto found = engine::MatchOptions(ctx.core.config(), ctx.args.subspan(2));
+  for (auto& [name, value] : found) {
+    if (EqualsIgnoreCase(name, "memory-databases")) value = DatabasesInMemoryNow(ctx.core);
+  }
   ctx.reply.Map(found.size());
   for (const auto& [name, value] : found) {
     ctx.reply.Bulk(name);

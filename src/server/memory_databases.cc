@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "dispatch/internal_client.h"
 #include "engine/core.h"
+#include "engine/engine.h"
 #include "request/errors.h"
 
 namespace holdfast::server {
@@ -18,6 +19,38 @@ namespace {
 
 constexpr std::chrono::seconds kMostStartDelay{2};
 constexpr uint64_t kAskAgainMs = 100;
+constexpr uint64_t kLookAgainMs = 500;
+
+void LogInMemory(const engine::Config& config, uint32_t db) {
+  constexpr std::string_view kLoss = "a restart or a failover empties it";
+  if (std::ranges::count(config.memory_databases, db) > 0) {
+    LogNotice("database {} is in memory only: {}", db, kLoss);
+  } else {
+    LogWarning(
+        "database {} is in memory only, though memory-databases doesn't name it: {}. FLUSHDB DISK "
+        "in that database deletes its keys, and makes it durable",
+        db, kLoss);
+  }
+  if (db != 0 || config.etcd_port == 0) return;
+  LogWarning(
+      "the etcd port doesn't work while database 0 is in memory only: take 0 out of "
+      "memory-databases, and send FLUSHDB DISK in that database");
+}
+
+// A node learns the modes from the log, which it may get long after its start. So this goes on for
+// as long as the core runs. `logged`: the bits of the databases that the log says are in memory.
+void LogDatabasesInMemory(engine::Core* core, uint32_t logged) {
+  const uint32_t in_memory = core->engine().DatabasesInMemory();
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    if (((in_memory ^ logged) >> db & 1) == 0) continue;
+    if ((in_memory >> db & 1) != 0) {
+      LogInMemory(core->config(), db);
+    } else {
+      LogNotice("database {} is durable again", db);
+    }
+  }
+  core->RunAfter(kLookAgainMs, [core, in_memory] { LogDatabasesInMemory(core, in_memory); });
+}
 
 // Asks for one database after the other. Its core's thread only.
 class MemoryDatabaseRequests : public std::enable_shared_from_this<MemoryDatabaseRequests> {
@@ -28,7 +61,10 @@ class MemoryDatabaseRequests : public std::enable_shared_from_this<MemoryDatabas
   }
 
   void AskNext() {
-    if (left_.empty()) return done_.set_value();
+    if (left_.empty()) {
+      LogDatabasesInMemory(core_, /*logged=*/0);
+      return done_.set_value();
+    }
     if (!core_->WhyNoDatabase(left_.back()).empty()) {  // until all nodes are upgraded
       return core_->RunAfter(kAskAgainMs, [self = shared_from_this()] { self->AskNext(); });
     }

@@ -1,5 +1,6 @@
 // The option memory-databases: at its start a node sends FLUSHDB MEMORY IFEMPTY to each database
-// that it names, which never deletes a key.
+// that it names, which never deletes a key. The mode outlasts the option, so the log also says
+// which databases are in memory, at each start and when that changes.
 #pragma once
 
 namespace holdfast::engine {

@@ -124,6 +124,25 @@ void Flush(ExecContext& ctx, uint32_t first, uint32_t last, uint32_t in_memory) 
   ctx.reply.Ok();
 }
 
+// Whether all keys of the database have expired, though they may not be deleted yet.
+bool HasOnlyExpiredKeys(const Database& database, int64_t now_ms) {
+  if (database.table.size() > database.expiries.size() + database.element_expiries.size()) {
+    return false;
+  }
+  size_t expired = 0;
+  database.expiries.VisitUntil(now_ms, [&expired](const auto&) {
+    ++expired;
+    return true;
+  });
+  database.element_expiries.VisitUntil(now_ms, [&](const auto& item) {
+    const int64_t at_ms = data::Keyspace::ExpireAt(database, item.object);
+    const bool is_counted = at_ms > 0 && at_ms <= now_ms;
+    if (!is_counted && data::Keyspace::AllElementsExpired(database, item.object, now_ms)) ++expired;
+    return true;
+  });
+  return expired == database.table.size();
+}
+
 // FLUSHDB MEMORY IFEMPTY leaves a database alone that is in memory already, or that has keys in any
 // partition. In a distributed transaction each leader looks at its own, and one error stops all.
 bool AnswersWithoutFlush(ExecContext& ctx) {
@@ -133,7 +152,7 @@ bool AnswersWithoutFlush(ExecContext& ctx) {
     return true;
   }
   const auto is_empty = [&ctx](engine::Partition* partition) {
-    return partition->keyspace().Logical(ctx.db())->table.size() == 0;
+    return HasOnlyExpiredKeys(*partition->keyspace().Logical(ctx.db()), ctx.now_ms());
   };
   if (std::ranges::all_of(ctx.partitions(), is_empty)) return false;
   ctx.Error(
