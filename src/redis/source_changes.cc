@@ -1,8 +1,11 @@
 #include "redis/source_changes.h"
 
 #include <algorithm>
+#include <array>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/log.h"
 #include "base/numbers.h"
@@ -12,6 +15,7 @@
 #include "engine/engine.h"
 #include "partition/partition.h"
 #include "rdb/passed_on.h"
+#include "redis/feed_scripts.h"
 #include "request/errors.h"
 #include "resp/request_parser.h"
 
@@ -54,6 +58,21 @@ std::string NoSuchDatabase(const engine::CoreState& core, std::string_view numbe
       data::kLogicalDatabases);
 }
 
+// A fault names what came, and becomes a line of INFO.
+std::string Printable(std::string fault) {
+  std::ranges::replace_if(fault, [](unsigned char c) { return c < ' '; }, '?');
+  return fault;
+}
+
+// Ends the request with the fault, and undoes all that it has changed.
+[[noreturn]] void RollBack(const std::string& fault) {
+  // The error has to outlive the handler. One buffer is enough for a node, since the request keeps
+  // all partitions until it is undone.
+  static std::array<char, 1024> error;
+  const size_t size = (std::string(kFault) + Printable(fault)).copy(error.data(), error.size());
+  ExecContext::Fail({error.data(), size});
+}
+
 // Commands of a Redis, one after the other.
 class Replay {
  public:
@@ -82,6 +101,7 @@ class Replay {
 
   // A command as a Redis passes it on.
   std::string RunPassedOn(Args args) {
+    if (const std::optional<std::string> fault = RunFeedScript(args)) return *fault;
     const auto instead = data::AsClientsSend(args);
     if (!instead.has_value()) return Run(args);
     std::string fault;
@@ -123,6 +143,53 @@ class Replay {
   }
 
  private:
+  using Words = std::vector<std::string_view>;
+
+  // Does what one of redis/feed_scripts.h does, and returns as Run; nullopt: it is none of them.
+  std::optional<std::string> RunFeedScript(Args args) {
+    if (args.size() < 6 || args[0] != "EVAL" || args[2] != "1") return std::nullopt;
+    const std::string_view script = args[1];
+    const std::string_view key = args[3];
+    const Args argv = args.subspan(4);
+    if (script == kSetField && argv.size() == 2) {
+      return Run(Words{"HSETEX", key, "KEEPTTL", "FIELDS", "1", argv[0], argv[1]});
+    }
+    if (script == kTry) {
+      Words words = {argv[0], key};
+      words.insert(words.end(), argv.begin() + 1, argv.end());
+      return Run(words);
+    }
+    if (argv.size() != 3) return std::nullopt;
+    if (script == kInsertItem) return InsertItem(key, argv[0], argv[1], argv[2]);
+    if (script == kSetGroup) return SetGroup(key, argv[0], argv[1], argv[2]);
+    return std::nullopt;
+  }
+
+  // LINSERT finds its place by a value, so the item at `index` is replaced by `mark` meanwhile.
+  std::string InsertItem(std::string_view key, std::string_view index, std::string_view mark,
+                         std::string_view item) {
+    std::string fault = Run(Words{"LINDEX", key, index});
+    if (!fault.empty()) return fault;
+    uint64_t position;
+    if (reply_.starts_with("$-1") || !ParseUint64(index, &position)) {
+      return "the list " + std::string(key.substr(0, 100)) + " lacks an item";
+    }
+    const size_t begin = reply_.find('\n') + 1;
+    const std::string displaced = reply_.substr(begin, reply_.size() - begin - 2);
+    const std::string next = std::to_string(position + 1);
+    fault = Run(Words{"LSET", key, index, mark});
+    if (fault.empty()) fault = Run(Words{"LINSERT", key, "BEFORE", mark, item});
+    if (fault.empty()) fault = Run(Words{"LSET", key, next, displaced});
+    return fault;
+  }
+
+  std::string SetGroup(std::string_view key, std::string_view group, std::string_view id,
+                       std::string_view read) {
+    // As a rule the group exists.
+    if (Run(Words{"XGROUP", "SETID", key, group, id, "ENTRIESREAD", read}).empty()) return {};
+    return Run(Words{"XGROUP", "CREATE", key, group, id, "MKSTREAM", "ENTRIESREAD", read});
+  }
+
   // What changes keys, or is about connections; never what nodes tell each other.
   static bool MayReplay(const Command& command) {
     return !command.has(engine::kInternal) &&
@@ -328,7 +395,13 @@ class Change {
       return ctx_.Error(kOldLink);
     }
     Replay replay(&ctx_, 0);
-    Finish(replay.RunAll(ctx_.args[5]));
+    const std::string fault = replay.RunAll(ctx_.args[5]);
+    if (fault.empty()) return StoreAndReply();
+    // The copy lacks something now. That has to be written down in the same entry.
+    record_.fault = Printable(fault);
+    record_.connected = false;
+    Store();
+    ctx_.Error(std::string(kFault) + record_.fault);
   }
 
   void EndCopy() {
@@ -353,23 +426,11 @@ class Change {
     }
     Replay replay(&ctx_, record_.db);
     const std::string fault = replay.RunAll(ctx_.args[5]);
+    // What ran before the fault may be the first half of a transaction.
+    if (!fault.empty()) RollBack(fault);
     record_.offset += ctx_.args[5].size();
     record_.db = replay.db();
-    Finish(fault);
-  }
-
-  // After a fault the databases aren't what the Redis has. Only a new snapshot helps, and that has
-  // to be written down in the same entry.
-  void Finish(std::string fault) {
-    if (fault.empty()) return StoreAndReply();
-    // It names what came, and is a line of INFO.
-    std::replace_if(
-        fault.begin(), fault.end(), [](unsigned char c) { return c < ' '; }, '?');
-    record_.fault = fault;
-    record_.connected = false;
-    if (record_.state == State::kFollowing) record_.state = State::kNew;
-    Store();
-    ctx_.Error(std::string(kFault) + fault);
+    StoreAndReply();
   }
 
   void NoteDown() {

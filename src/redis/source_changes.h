@@ -31,7 +31,7 @@
 namespace holdfast::redis {
 
 // What the error begins with when LOAD or TAKE has something that can't be done here. Only a new
-// snapshot can help then.
+// snapshot can help then. Such a TAKE has changed nothing.
 inline constexpr std::string_view kFault = "CANTFOLLOW ";
 inline constexpr std::string_view kNoSource = "ERR this server follows no other";
 

@@ -254,6 +254,7 @@ void SourceFollower::Ask(std::vector<std::string> words, Done done) {
           return;
         }
         if (!reply.string.starts_with(kFault)) return Drop(reply.string, kReconnectMs);
+        needs_copy_ = true;
         DropForLong(reply.string.substr(kFault.size()));
       });
 }

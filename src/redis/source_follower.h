@@ -127,7 +127,7 @@ class SourceFollower final : public SourceLink::Handler {
   bool waits_ = false;        // for an answer, before anything else
   bool comes_again_ = false;  // Pump will be called soon
   size_t under_way_ = 0;      // bytes of requests without an answer
-  bool needs_copy_ = false;   // the libraries aren't those that the stream goes on from
+  bool needs_copy_ = false;   // the stream can't go on from the keys or libraries that are here
   Part part_ = Part::kStream;
 
   data::RdbReader snapshot_;
