@@ -280,7 +280,11 @@ void Persister::Rebuild(Partition* partition, RebuildRequest request) {
   Slot* slot = Find(partition);
   CHECK(!slot->rebuild.has_value());
   slot->rebuild = std::move(request);
-  // Nothing more comes before it has what it asks for.
+  // A hold that has all its entries ends soon, and Tidy then continues.
+  const bool is_shown_soon = slot->hold.has_value() && slot->hold->show != nullptr &&
+                             slot->pending.applied_index >= slot->hold->at.index;
+  if (is_shown_soon) return ShowIfThere(slot);
+  // No further entry comes before the partition has what it asks for.
   DropHold(slot);
   ContinueRebuild(slot);
 }
