@@ -53,6 +53,9 @@ void Group::Core::ContinueTransfer() {
       reads_wait || timeout_now_ms_ == transfer_elapsed_ms_) {
     return;
   }
+  // The target gets a whole timeout to answer. What this node proposed while the target campaigns
+  // would be in doubt.
+  if (timeout_now_ms_ == kNotSent) transfer_elapsed_ms_ = 0;
   timeout_now_ms_ = transfer_elapsed_ms_;
   SendTimeoutNow(peer->id);
 }
