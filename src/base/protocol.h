@@ -96,5 +96,7 @@ inline constexpr uint16_t kProtocolWithConfirmedViews = 6;
 inline constexpr uint16_t kProtocolWithCutDeputy = 7;
 // A recovery may be a rehearsal (cluster/meta/view.h).
 inline constexpr uint16_t kProtocolWithRehearsals = 7;
+// Requests count their sender's losses, and nodes exchange notices (request/peer_request.h).
+inline constexpr uint16_t kProtocolWithNotices = 7;
 
 }  // namespace holdfast

@@ -302,7 +302,7 @@ void Core::OpenTransport(transport::Credentials credentials, transport::Transpor
   const transport::PeerLinkOptions link_options = options.link;
   transport_ = std::make_unique<transport::Transport>(&loop_, std::move(credentials),
                                                       std::move(options), this);
-  links_ = std::make_unique<TransportLinks>(transport_.get(), link_options);
+  links_ = std::make_unique<TransportLinks>(transport_.get(), number_, link_options);
   forwarding_->SetLinks(links_.get());
 }
 

@@ -14,7 +14,9 @@ namespace holdfast::engine {
 namespace {
 
 constexpr uint8_t kVersion = 1;
-constexpr char kSeries = 2;  // in place of the version
+// In place of the version.
+constexpr char kSeries = 2;
+constexpr char kWithLosses = 3;
 constexpr uint8_t kNoTouch = 1;
 constexpr uint8_t kResp3 = 2;
 constexpr uint8_t kHasFunctions = 4;
@@ -43,6 +45,14 @@ Status ReadVersion(ByteReader* reader, std::string_view what) {
   if (version == kVersion) return Status::Ok();
   return Status::Unsupported("forwarded " + std::string(what) + ": format version " +
                              std::to_string(version));
+}
+
+Status ReadVersionAndLosses(ByteReader* reader, PeerRequest* request) {
+  request->losses = 0;
+  if (!reader->rest().starts_with(kWithLosses)) return ReadVersion(reader, "request");
+  uint8_t version;
+  const bool is_read = reader->ReadByte(&version) && reader->ReadVarint(&request->losses);
+  return is_read && request->losses != 0 ? Status::Ok() : Bad("request");
 }
 
 bool ReadDatabase(ByteReader* reader, uint32_t* db) {
@@ -186,6 +196,7 @@ bool HasItsParts(const PeerRequest& request) {
 void PeerRequest::FitTo(uint16_t peer_protocol, int64_t now_ms,
                         absl::FunctionRef<int64_t()> wall_ms) {
   if (peer_protocol < kProtocolWithWaited) has_waited = false;
+  if (peer_protocol < kProtocolWithNotices) losses = 0;
   once_limit.reset();
   if (peer_protocol < kProtocolWithRequestLimits) {
     term = 0;
@@ -277,7 +288,8 @@ std::string EncodePeerRequest(const PeerRequest& request) {
   CHECK(HasItsParts(request));
   std::string out;
   out.reserve(request.MemoryBytes());
-  out.push_back(static_cast<char>(kVersion));
+  out.push_back(request.losses == 0 ? static_cast<char>(kVersion) : kWithLosses);
+  if (request.losses != 0) AppendVarint(&out, request.losses);
   AppendVarint(&out, request.id);
   AppendVarint(&out, request.partition);
   AppendVarint(&out, request.epoch);
@@ -333,7 +345,7 @@ std::string EncodePeerRequest(const PeerRequest& request) {
 
 Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
   ByteReader reader(bytes);
-  RETURN_IF_ERROR(ReadVersion(&reader, "request"));
+  RETURN_IF_ERROR(ReadVersionAndLosses(&reader, request));
   uint8_t type;
   uint8_t flags;
   uint64_t waited_ms;

@@ -1,7 +1,8 @@
 // A client's request on its way to the core or node that leads its partition, and what comes back.
 // Between nodes they are the items kRequest, kReply and kCancel of a peer link (transport/frame.h):
 //
-//   request: u8 version (1), varint id, partition, epoch, u8 type (+ 128: it has waited,
+//   request: u8 version (1; or 3, and varint the sender's losses, not 0),
+//            varint id, partition, epoch, u8 type (+ 128: it has waited,
 //            + 64: a limit for ONCE follows, + 32: the user could do everything, + 16: a term
 //            follows),
 //            u8 flags (1: NO-TOUCH, 2: RESP3, 4: a revision of the function libraries follows,
@@ -42,6 +43,7 @@
 
 namespace holdfast::engine {
 
+struct Sender;
 struct TxnMessage;
 
 // The numbers are sent to peers; never renumber.
@@ -72,10 +74,14 @@ struct PeerRequest {
   // A sender's requests to the partition with the same epoch run under one leadership, in order:
   // once one was refused, all behind it are refused, too.
   uint64_t epoch = 0;
-  // For a write that its sender may repeat: the term that the sender knew. A leader of a later term
-  // refuses it, since the repetition may have run while this one was on its way. 0: any leader
-  // takes it. Only for nodes of protocol kProtocolWithRequestLimits or later.
+  // For a write: the term that the sender knew. A leader of a later term refuses it, since a
+  // repetition or a later write may have run while this one was on its way. 0: any leader takes it.
+  // Only for nodes of protocol kProtocolWithRequestLimits or later.
   uint64_t term = 0;
+  // How often the sender had given up requests to this node (engine/route/senders.h). Only for
+  // nodes of protocol kProtocolWithNotices or later.
+  uint64_t losses = 0;
+  std::shared_ptr<const Sender> sender;  // not sent: set by the receiver; null: this node
   PeerRequestType type = PeerRequestType::kCommand;
   bool no_touch = false;
   bool asks_reads = false;  // kCommand: the reply tells whether the script reads

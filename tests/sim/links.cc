@@ -54,6 +54,12 @@ bool World::Machine::PeerLives(uint64_t link) {
          peer.stopped_until_us_ <= world_->now_us_;
 }
 
+engine::PeerCore World::Machine::PeerOf(uint64_t link) {
+  const Wire& wire = world_->wires_[link - 1];
+  const Wire::End& other = wire.ends[wire.ends[0].node == id_ ? 1 : 0];
+  return {other.node, other.life + 1, wire.core};
+}
+
 void World::SendInTurn(uint64_t link, size_t end, std::function<void(Node*)> what) {
   const Wire& wire = wires_[link - 1];
   uint64_t& last_us = on_wires_us_[{wire.ends[1 - end].node, wire.ends[end].node}];

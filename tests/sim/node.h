@@ -109,6 +109,7 @@ class Surroundings : public replica::MessageSink {
   virtual void Dial(uint32_t core, raft::NodeId to) = 0;
   virtual void SendOnLink(uint64_t link, transport::ItemKind kind, std::string bytes) = 0;
   virtual bool PeerLives(uint64_t link) = 0;
+  virtual engine::PeerCore PeerOf(uint64_t link) = 0;
 };
 
 struct NodeOptions {

@@ -320,6 +320,7 @@ class World::Machine final : public Surroundings {
   void Dial(uint32_t core, raft::NodeId to) override;
   void SendOnLink(uint64_t link, transport::ItemKind kind, std::string bytes) override;
   bool PeerLives(uint64_t link) override;
+  engine::PeerCore PeerOf(uint64_t link) override;
   // Runs `what` in the order of the calls, if the process is still in that life.
   void Receive(uint64_t life, std::function<void(Node*)> what);
 

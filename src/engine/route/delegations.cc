@@ -31,7 +31,8 @@ bool Delegations::SendAway(const Series& series, uint64_t client) {
     request.id = id++;
     // It is a change of this partition's leader that makes this node give them up.
     const uint32_t own = std::exchange(request.partition, series.partition);
-    request.term = request.once.has_value() ? home_.TermOf(series.partition) : 0;
+    request.term = home_.TermOf(series.partition);
+    request.losses = home_.router().LossesAt(series.node);
     request.FitTo(protocol, now_ms, [this] { return home_.WallMs(); });
     AppendToSeries(&bytes, request);
     request.partition = own;
@@ -92,6 +93,7 @@ void Delegations::OnReply(uint64_t link, PeerReply reply) {
 
 void Delegations::End(uint64_t first_id) {
   Series series = std::move(sent_.extract(first_id).mapped());
+  if (series.missing > 0) home_.router().NoteLoss(series.node);
   for (size_t i = 0; i < series.members.size(); ++i) {
     if (series.members[i].done != nullptr) series.members[i].done(std::move(series.replies[i]));
   }

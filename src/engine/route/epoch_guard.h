@@ -14,6 +14,8 @@ class EpochGuard {
  public:
   EpochGuard();
   ~EpochGuard();
+  // A source is a core of this node, or a Sender whatever link it uses.
+  //
   // Whether a request of `source` to the partition may run. `term`: the number of the leadership in
   // which it came (Partition::ready_period); 0: the partition doesn't lead. An epoch belongs to the
   // leadership in which its first request came.

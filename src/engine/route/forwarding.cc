@@ -15,7 +15,7 @@
 namespace holdfast::engine {
 namespace {
 
-// EpochGuard's sources are other nodes' links, by client number, and cores.
+// EpochGuard's sources are other nodes' cores, by Sender::id, and those of this node.
 uint64_t CoreSource(uint32_t core) { return (uint64_t{1} << 63) | core; }
 
 }  // namespace
@@ -337,9 +337,9 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
     partition->Hold(std::move(admission), {origin.place, std::move(again)});
     return;
   }
-  const bool is_outdated = request.IsOutdatedIn(partition->leadership().term());
+  const bool is_outdated = request.IsOutdatedIn(partition->leadership().term()) || IsLate(request);
   const uint64_t period = is_outdated ? 0 : partition->ready_period();
-  if (!guard_.Admit(caller, request.partition, request.epoch, period)) {
+  if (!guard_.Admit(request.sender->id, request.partition, request.epoch, period)) {
     return ReplyToPeer(origin.place, PeerReply::Back(PeerOutcome::kNotLeader));
   }
   if (std::string why = host_->WhyRevoked(request); !why.empty()) {
@@ -395,7 +395,6 @@ void Forwarding::CancelForPeer(const ReplyAddress& place, const PeerCancel& canc
 }
 
 void Forwarding::PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched) {
-  guard_.Forget(caller);
   for (const auto& [client, pipeline] : pipelines_) {
     if (pipeline.sender != caller) continue;
     for (const auto& one : pipeline.operations) one->Cancel();  // none blocks, so none ends here

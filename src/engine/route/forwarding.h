@@ -22,6 +22,7 @@
 #include "engine/route/peer_server.h"
 #include "engine/route/route_host.h"
 #include "engine/route/router.h"
+#include "engine/route/senders.h"
 #include "partition/partition_host.h"
 #include "partition/wait/blocking.h"
 #include "request/txn_message.h"
@@ -44,6 +45,8 @@ class Forwarding final : public RouterHost {
   Delegations& delegations() { return delegations_; }
   TxnQueue& txn_queue() { return *txn_queue_; }
   AffinitySample& affinity() { return affinity_; }
+  // Those of the whole node, which core 0 keeps.
+  Senders& senders() { return host_->ForwardingOf(0).senders_; }
 
   // ---- From the core.
   // The links of this core's transport, which must outlive their use; null (at first): there are
@@ -121,6 +124,7 @@ class Forwarding final : public RouterHost {
   void RunSeries(uint32_t home, uint64_t caller, std::vector<PeerRequest> requests);
   void CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel);
   void PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched);
+  void SenderGone(uint64_t sender) { guard_.Forget(sender); }
 
   // ---- RouterHost
   int64_t NowMs() const override;
@@ -171,6 +175,7 @@ class Forwarding final : public RouterHost {
   Delegations delegations_{this};
   const std::unique_ptr<TxnQueue> txn_queue_;
   PeerServer server_;
+  Senders senders_;
   EpochGuard guard_;
   AffinitySample affinity_;
   bool replies_wait_ = false;

@@ -50,6 +50,10 @@ bool Operation::RunLocalTxn(bool may_wait) {
   // From here on only this thread uses the partitions. What was found out before may hold no
   // longer, since other cores may have locked this one while it waited for theirs.
   host_.LockCores(cores_);
+  if (!is_blocked_ && IsLate(request)) {
+    if (may_wait) GiveBack();
+    return false;
+  }
   if (!Admit(requests, may_wait)) return false;
   // A blocking request makes no distributed attempt that would find this out; see MayRunLocal.
   const auto is_large = [&](Partition* one) { return one->participant().IsTooLarge(requests[0]); };

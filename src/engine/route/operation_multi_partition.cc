@@ -57,14 +57,16 @@ void Operation::AttemptMultiPartition() {
   Fence();
 }
 
-// The sender of an attempt may give it up once another node leads, and repeat it there. From the
-// time at which that receipt may have ended, nothing would keep this one from running as well.
+// The sender of an attempt may give it up once the link breaks or another node leads. Then later
+// writes of its client may run. The sender may also repeat it elsewhere, and from the time at which
+// that receipt may have ended, nothing would keep this one from running as well.
 bool Operation::MayBeSuperseded() {
-  if (!is_attempt || !request.once.has_value() || blocks()) return false;
-  if (cancel.has_value()) return true;  // its link is down
+  if (!is_attempt || !(writes() || request.once.has_value()) || blocks()) return false;
+  if (cancel.has_value() || IsLate(request)) return true;
   const bool serves = host_.map().Serves(request.partition);
   // It may have been on its way for any time, as when this node was frozen.
   if (serves && request.IsOutdatedIn(home_.TermOf(request.partition))) return true;
+  if (!request.once.has_value()) return false;
   has_lost_lead_ |= !serves || !home_.Leads(request.partition);
   return has_lost_lead_ && home_.NowMs() - retry.began_ms() >= request.once->keep_ms;
 }

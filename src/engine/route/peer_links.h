@@ -2,6 +2,7 @@
 // something waits for it. Loop thread of the owning core only.
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -11,6 +12,14 @@
 #include "transport/frame.h"
 
 namespace holdfast::engine {
+
+// One core of one process of another node.
+struct PeerCore {
+  raft::NodeId node = raft::kNoNode;
+  uint64_t run = 0;  // see Hello::run
+  uint32_t core = 0;
+  auto operator<=>(const PeerCore&) const = default;
+};
 
 class PeerLinks {
  public:
@@ -24,6 +33,8 @@ class PeerLinks {
   virtual void Close(uint64_t link, Status why) = 0;
   // What the peer at the other end speaks; 0: the link is down.
   virtual uint16_t ProtocolOf(uint64_t link) const = 0;
+  // The other end of the link. REQUIRES: the link is delivering an item.
+  virtual PeerCore PeerOf(uint64_t link) const = 0;
   // Whether the link is up, and its peer has sent node heartbeats in the last `ms`.
   virtual bool PeerLives(uint64_t link, int64_t ms) const = 0;
   // Larger items can't be sent.

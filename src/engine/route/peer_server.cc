@@ -34,8 +34,20 @@ PeerServer::Caller* PeerServer::CallerOf(uint64_t link) {
     caller.id = forwarding_.host().NextClientId();
     caller.link = link;
     link_of_[caller.id] = link;
+    RouteHost& host = forwarding_.host();
+    const auto forget = [&host](uint64_t id) {
+      for (uint32_t i = 0; i < host.cores(); ++i) {
+        host.Post(i, [&there = host.ForwardingOf(i), id] { there.SenderGone(id); });
+      }
+    };
+    caller.sender = forwarding_.senders().Find(links_->PeerOf(link), caller.id, forget);
   }
   return &caller;
+}
+
+void PeerServer::TakeSender(const Caller& caller, PeerRequest* request) {
+  caller.sender->NoteLosses(request->losses);
+  request->sender = caller.sender;
 }
 
 std::string PeerServer::Resolve(PeerRequest* request) const {
@@ -107,10 +119,12 @@ Status PeerServer::OnSeries(uint64_t link, std::string_view bytes) {
   std::vector<PeerRequest> requests;
   RETURN_IF_ERROR(DecodeSeries(bytes, &requests));
   forwarding_.stats()->forwarded_received += requests.size();
-  const uint64_t id = CallerOf(link)->id;
+  const Caller& caller = *CallerOf(link);
+  const uint64_t id = caller.id;
   const uint32_t partition = requests[0].partition;
   bool may_run = forwarding_.host().map().Serves(partition);
   for (PeerRequest& request : requests) {
+    TakeSender(caller, &request);
     TakeOnceLimit(&request);
     for (PeerCommand& one : request.commands) {
       one.command = forwarding_.core().FindCommand(one.args.args());
@@ -137,6 +151,7 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   ++forwarding_.stats()->forwarded_received;
   Caller* caller = CallerOf(link);
   const uint64_t id = caller->id;
+  TakeSender(*caller, &request);
   if (host.map().Find(request.partition) == nullptr || host.map().IsSealed(request.partition)) {
     Reply(id, request.id, PeerReply::Back(PeerOutcome::kNotLeader));
     return Status::Ok();
@@ -206,6 +221,7 @@ void PeerServer::LinkDown(uint64_t link) {
   by_link_.erase(it);
   link_of_.erase(caller.id);
   for (const auto& [id, operation] : caller.operations) operation->Cancel();
+  const bool ends_sender = !caller.sender->outlives_links;
   for (uint32_t i = 0; i < host.cores(); ++i) {
     std::vector<WatchedKey> watched;
     for (const auto& [name, count] : caller.watches) {
@@ -214,8 +230,10 @@ void PeerServer::LinkDown(uint64_t link) {
       const WatchedKey key{DatabaseOfName(name), std::string(KeyOfName(name)), partition, 0};
       watched.insert(watched.end(), count, key);
     }
-    host.Post(i, [&there = host.ForwardingOf(i), id = caller.id, watched = std::move(watched)] {
+    host.Post(i, [&there = host.ForwardingOf(i), id = caller.id, ends_sender,
+                  watched = std::move(watched)] {
       there.PeerGone(id, watched);
+      if (ends_sender) there.SenderGone(id);
     });
   }
 }

@@ -60,6 +60,7 @@ class PeerServer {
   struct Caller {
     uint64_t id = 0;
     uint64_t link = 0;
+    std::shared_ptr<Sender> sender;
     std::deque<std::pair<uint64_t, std::string>> unsent;  // with their requests' ids
     size_t unsent_bytes = 0;
     // How often each key is watched, by WatchName.
@@ -71,6 +72,8 @@ class PeerServer {
   Caller* CallerOf(uint64_t link);
   // Finds the commands' rows; empty, or the error to reply.
   std::string Resolve(PeerRequest* request) const;
+  // Notes the request's sender in it, and its losses in the sender.
+  static void TakeSender(const Caller& caller, PeerRequest* request);
   // Sets Once::provable_until_ms by this node's clock.
   void TakeOnceLimit(PeerRequest* request) const;
   Status OnSeries(uint64_t link, std::string_view bytes);

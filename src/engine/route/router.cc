@@ -68,7 +68,7 @@ void Router::Update(Lane* lane) {
 
 bool Router::Full(uint32_t partition, size_t bytes) {
   const bool large = bytes > kLargeBytes;
-  size_t Load::*const kind = large ? &Load::large_bytes : &Load::small_bytes;
+  size_t Load::* const kind = large ? &Load::large_bytes : &Load::small_bytes;
   const Lane& lane = Look(partition);
   const bool full = lane.load.requests >= kMaxLaneRequests || lane.load.*kind >= kMaxLaneBytes ||
                     (lane.busy && (load_.requests >= kMaxRequests || load_.*kind >= kMaxBytes));
@@ -76,7 +76,7 @@ bool Router::Full(uint32_t partition, size_t bytes) {
   return full;
 }
 
-bool Router::HasRoom(size_t Load::*bytes) const {
+bool Router::HasRoom(size_t Load::* bytes) const {
   // So that clients don't come and go for each request. The lane that was full may be another one;
   // then its clients wait again.
   const bool room = std::none_of(lanes_.begin(), lanes_.end(), [bytes](const auto& of_partition) {
@@ -246,9 +246,8 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
     Refuse(TakeFront(&lane->held), kTryAgain);
     return true;
   }
-  if (front->writes() && (front->blocks() || front->retry.kind().repeat_for_ms > 0)) {
-    front->request.term = host_->TermOf(front->request.partition);
-  }
+  front->request.term = front->writes() ? host_->TermOf(front->request.partition) : 0;
+  front->request.losses = LossesAt(leader);
   front->request.FitTo(protocol, now_ms, [this] { return host_->WallMs(); });
   const std::string bytes = EncodePeerRequest(front->request);
   if (bytes.size() > host_->MaxItemBytes()) {
@@ -364,6 +363,11 @@ int64_t Router::EndedSinceMs(const Routed& routed, int64_t now_ms) {
   return has_slept ? stall_.began_ms : now_ms;
 }
 
+uint64_t Router::LossesAt(raft::NodeId node) const {
+  const auto it = losses_.find(node);
+  return it == losses_.end() ? 0 : it->second;
+}
+
 void Router::LoseAll(uint32_t partition) {
   std::vector<uint64_t> ids;
   for (const auto& [id, routed] : sent_) {
@@ -371,6 +375,7 @@ void Router::LoseAll(uint32_t partition) {
   }
   std::sort(ids.begin(), ids.end());
   Lane& lane = lanes_.at(partition);
+  NoteLoss(lane.node);
   // Answers may submit requests; they wait for the next epoch.
   lane.over = true;
   for (const uint64_t id : ids) BringBack(TakeSent(id), Attempted::kLost);

@@ -20,7 +20,7 @@
 //      3,4 are held, epoch + 1, sent to node C
 //
 // The router reports each attempt that ends without an answer, and the request says whether it is
-// sent again (Routed::OnBack).
+// sent again (Routed::OnBack). A write that was given up doesn't run behind later ones (senders.h).
 //
 // What a lane holds when its partition's group is sealed is passed on, in its order.
 //
@@ -143,6 +143,9 @@ class Router {
   // The request may have been executed, which earlier ones of its connection have to know.
   void NoteExecuted(const Routed& routed);
   void OnReply(uint64_t link, PeerReply&& reply);
+  // Requests to the node are given up; and how often that has happened (PeerRequest::losses).
+  void NoteLoss(raft::NodeId node) { ++losses_[node]; }
+  uint64_t LossesAt(raft::NodeId node) const;
   void LinkUp();
   void LinkDown(uint64_t link);
   // Leads(partition) or LeaderOf(partition) has changed.
@@ -209,7 +212,7 @@ class Router {
     return it == lanes_.end() ? unused_ : it->second;
   }
   // Whether all lanes are well below their limits.
-  bool HasRoom(size_t Load::*bytes) const;
+  bool HasRoom(size_t Load::* bytes) const;
   // Counts what enters or has left a lane.
   void Enter(Routed* routed);
   void Leave(const Routed& routed);
@@ -246,6 +249,7 @@ class Router {
   RouterHost* const host_;
   std::map<uint32_t, Lane> lanes_;                               // by partition
   absl::flat_hash_map<uint64_t, std::shared_ptr<Routed>> sent_;  // by id
+  absl::flat_hash_map<raft::NodeId, uint64_t> losses_;
   const Lane unused_ = {};
   std::vector<uint64_t> uncancelled_;  // whose cancel has to be sent again, by id
   uint64_t next_id_ = 1;

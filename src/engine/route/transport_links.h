@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/check.h"
 #include "engine/route/peer_links.h"
 #include "transport/peer_link.h"
 #include "transport/transport.h"
@@ -15,8 +16,10 @@ namespace holdfast::engine {
 // REQUIRES: the transport's link ids are above 0.
 class TransportLinks final : public PeerLinks {
  public:
-  TransportLinks(transport::Transport* transport, const transport::PeerLinkOptions& options)
-      : transport_(transport), max_item_bytes_(options.max_frame_bytes - kFrameRoom) {}
+  // `core`: the number of the transport's core.
+  TransportLinks(transport::Transport* transport, uint32_t core,
+                 const transport::PeerLinkOptions& options)
+      : transport_(transport), core_(core), max_item_bytes_(options.max_frame_bytes - kFrameRoom) {}
 
   uint64_t LinkTo(raft::NodeId node) const override {
     const transport::PeerLink* link = transport_->Need(node);
@@ -34,6 +37,13 @@ class TransportLinks final : public PeerLinks {
     const transport::PeerLink* found = transport_->FindLink(link);
     return found == nullptr ? 0 : found->protocol();
   }
+  PeerCore PeerOf(uint64_t link) const override {
+    const transport::PeerLink* found = transport_->FindLink(link);
+    CHECK(found != nullptr);
+    const transport::Hello& peer = found->peer();
+    // An acceptor sends its hello before it passes the link to a core.
+    return {peer.node_id, peer.run(), found->dialed() ? core_ % peer.cores : peer.core_index};
+  }
   bool PeerLives(uint64_t link, int64_t ms) const override {
     const transport::PeerLink* found = transport_->FindLink(link);
     return found != nullptr && found->PeerLives(ms);
@@ -45,6 +55,7 @@ class TransportLinks final : public PeerLinks {
   static constexpr size_t kFrameRoom = 64;
 
   transport::Transport* const transport_;
+  const uint32_t core_;
   const size_t max_item_bytes_;
 };
 
