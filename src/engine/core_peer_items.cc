@@ -27,6 +27,7 @@ void Core::OnItem(transport::PeerLink& link, transport::ItemKind kind, std::stri
     case kRequest:
     case kReply:
     case kCancel:
+    case kNotice:
       forwarding_->OnItem(link.id(), kind, bytes);
       break;
     case kBackup:

@@ -13,14 +13,18 @@ using Done = absl::AnyInvocable<void(PeerReply)>;
 
 // Answers when the request has run, and its gate is open or lost.
 void AnswerRouter(Partition* partition, const RetryState::Kind& kind, const ExecResult& result,
-                  PeerReply&& reply, Done done) {
+                  PeerReply&& reply, const Origin& origin, ReplyObserver* observer, Done done) {
   if (result.may_repeat) return done(PeerReply::Back(PeerOutcome::kNotLeader));
+  if (observer != nullptr) {
+    observer->OnReplyMade(origin, reply.ReplyBytes(),
+                          !result.is_write && MayLackReceipt(kind, reply));
+  }
   partition->WaitAt(result.gate, std::make_unique<ReplyWaiter>(std::move(reply), result.is_write,
                                                                kind, std::move(done)));
 }
 
 void RunCommands(Partition* partition, const PeerRequest& request, const Origin& origin,
-                 Done done) {
+                 ReplyObserver* observer, Done done) {
   if (request.in_doubt) {
     const std::string_view why = partition->waits().TakeMarked(request.author, request.waited_ms);
     if (!why.empty()) return done(PeerReply::Error(why));
@@ -44,16 +48,18 @@ void RunCommands(Partition* partition, const PeerRequest& request, const Origin&
   if (result.blocked) return;
   for (const WatchedKey& key : request.watched) partition->Unwatch(key.db, key.key);
   if (result.suspended) {
-    auto answer = [partition, kind, done = std::move(done)](const ExecResult& ended,
-                                                            std::vector<std::string> late) mutable {
-      AnswerRouter(partition, kind, ended, OutcomeOf(ended, std::move(late)), std::move(done));
+    auto answer = [partition, kind, place = origin.place, address = std::string(origin.address),
+                   observer, done = std::move(done)](const ExecResult& ended,
+                                                     std::vector<std::string> late) mutable {
+      AnswerRouter(partition, kind, ended, OutcomeOf(ended, std::move(late)), {place, address},
+                   observer, std::move(done));
     };
     return partition->runs().WhenOver(std::move(answer), &origin);
   }
   PeerReply reply = OutcomeOf(result, std::move(replies));
   reply.read_nothing = request.asks_reads && result.read_nothing;
   reply.took_ns = static_cast<int64_t>(partition->load().ns - before_ns);
-  AnswerRouter(partition, kind, result, std::move(reply), std::move(done));
+  AnswerRouter(partition, kind, result, std::move(reply), origin, observer, std::move(done));
 }
 
 }  // namespace
@@ -72,12 +78,13 @@ PeerReply OutcomeOf(const ExecResult& result, std::vector<std::string> replies) 
   return outcome;
 }
 
-void RunRequest(Partition* partition, const PeerRequest& request, const Origin& origin, Done done) {
+void RunRequest(Partition* partition, const PeerRequest& request, const Origin& origin,
+                ReplyObserver* observer, Done done) {
   CHECK(partition->ready());
   switch (request.type) {
     case PeerRequestType::kCommand:
     case PeerRequestType::kTransaction:
-      RunCommands(partition, request, origin, std::move(done));
+      RunCommands(partition, request, origin, observer, std::move(done));
       return;
     case PeerRequestType::kWatch: {
       // EXEC compares the revisions where the keys are watched, so nothing has to be confirmed.

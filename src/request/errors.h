@@ -38,8 +38,8 @@ inline constexpr std::string_view kOvertaken =
     "TRYAGAIN the leader was lost with this request, and a later one of the connection may be "
     "done; nothing of this one was applied";
 inline constexpr std::string_view kLeadersLost =
-    "TRYAGAIN two leaders were lost while they had this request, which may be the cause: see their "
-    "logs before repeating it; nothing was applied";
+    "TRYAGAIN two leaders were lost, or the links to them, while they had this request, which may "
+    "be the cause: see their logs before repeating it; nothing was applied";
 // PartitionHost::WhyNoNewRecords.
 inline constexpr std::string_view kOldNodes =
     "ERR a node of the cluster runs an older version, which can't read this: upgrade all nodes "

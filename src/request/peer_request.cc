@@ -34,6 +34,7 @@ constexpr uint8_t kHasTerm = 16;
 constexpr uint8_t kExecuted = 1;
 constexpr uint8_t kRefused = 2;
 constexpr uint8_t kReadNothing = 4;
+constexpr uint8_t kAsksAck = 8;
 
 Status Bad(std::string_view what) {
   return Status::Corruption("forwarded " + std::string(what) + ": malformed");
@@ -278,6 +279,12 @@ PeerReply PeerReply::Bytes(std::string bytes) {
   return reply;
 }
 
+size_t PeerReply::ReplyBytes() const {
+  size_t bytes = 0;
+  for (const std::string& one : replies) bytes += one.size();
+  return bytes;
+}
+
 std::string PeerReply::TakeBytes() {
   if (!error.empty()) return "-" + error + "\r\n";
   if (replies.empty() || replies[0].empty()) return "-ERR the leading node sent no reply\r\n";
@@ -409,9 +416,9 @@ std::string EncodePeerReply(const PeerReply& reply) {
   out.push_back(static_cast<char>(kVersion));
   AppendVarint(&out, reply.id);
   out.push_back(static_cast<char>(reply.outcome));
-  out.push_back(static_cast<char>((reply.executed ? kExecuted : 0) |
-                                  (reply.refused ? kRefused : 0) |
-                                  (reply.read_nothing ? kReadNothing : 0)));
+  out.push_back(
+      static_cast<char>((reply.executed ? kExecuted : 0) | (reply.refused ? kRefused : 0) |
+                        (reply.read_nothing ? kReadNothing : 0) | (reply.asks_ack ? kAsksAck : 0)));
   AppendLengthPrefixed(&out, reply.error);
   AppendVarint(&out, reply.replies.size());
   for (const std::string& one : reply.replies) AppendLengthPrefixed(&out, one);
@@ -428,7 +435,8 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   std::string_view view;
   size_t count;
   if (!reader.ReadVarint(&reply->id) || !reader.ReadByte(&outcome) || outcome < 1 || outcome > 3 ||
-      !reader.ReadByte(&flags) || (flags & ~(kExecuted | kRefused | kReadNothing)) != 0 ||
+      !reader.ReadByte(&flags) ||
+      (flags & ~(kExecuted | kRefused | kReadNothing | kAsksAck)) != 0 ||
       !reader.ReadLengthPrefixed(&view) || !ReadCount(&reader, 1, &count)) {
     return Bad("reply");
   }
@@ -436,6 +444,7 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   reply->executed = (flags & kExecuted) != 0;
   reply->refused = (flags & kRefused) != 0;
   reply->read_nothing = (flags & kReadNothing) != 0;
+  reply->asks_ack = (flags & kAsksAck) != 0;
   reply->error.assign(view);
   reply->replies.clear();
   for (size_t i = 0; i < count; ++i) {
@@ -468,6 +477,27 @@ Status DecodePeerCancel(std::string_view bytes, PeerCancel* cancel) {
     return Bad("cancel");
   }
   cancel->mode = static_cast<PeerCancelMode>(mode);
+  return Status::Ok();
+}
+
+std::string EncodePeerNotice(const PeerNotice& notice) {
+  std::string out;
+  out.push_back(static_cast<char>(kVersion));
+  out.push_back(static_cast<char>(notice.type));
+  AppendVarint(&out, notice.id);
+  AppendVarint(&out, notice.losses);
+  return out;
+}
+
+Status DecodePeerNotice(std::string_view bytes, PeerNotice* notice) {
+  ByteReader reader(bytes);
+  RETURN_IF_ERROR(ReadVersion(&reader, "notice"));
+  uint8_t type;
+  if (!reader.ReadByte(&type) || type < 1 || type > 3 || !reader.ReadVarint(&notice->id) ||
+      !reader.ReadVarint(&notice->losses) || !reader.empty()) {
+    return Bad("notice");
+  }
+  notice->type = static_cast<PeerNotice::Type>(type);
   return Status::Ok();
 }
 

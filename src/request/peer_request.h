@@ -1,5 +1,6 @@
 // A client's request on its way to the core or node that leads its partition, and what comes back.
-// Between nodes they are the items kRequest, kReply and kCancel of a peer link (transport/frame.h):
+// Between nodes they are the items kRequest, kReply, kCancel and kNotice of a link
+// (transport/frame.h):
 //
 //   request: u8 version (1; or 3, and varint the sender's losses, not 0),
 //            varint id, partition, epoch, u8 type (+ 128: it has waited,
@@ -19,9 +20,10 @@
 //   series:  u8 2, then requests as byte strings. It is an item kRequest, too: requests of one
 //            connection, each of which gets a reply (engine/route/delegations.h)
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
-//            4: the script has read nothing, when that was asked), error, varint count, replies,
-//            varint count, varint revisions
+//            4: the script has read nothing, when that was asked, 8: to be acknowledged), error,
+//            varint count, replies, varint count, varint revisions
 //   cancel:  u8 version (1), varint id, varint partition, u8 mode
+//   notice:  u8 version (1), u8 type, varint id, varint losses
 //
 // Byte strings have a varint length in front. Every value has exactly one encoding.
 #pragma once
@@ -150,9 +152,13 @@ struct PeerReply {
   bool executed = true;
   bool refused = false;       // kTransaction: `error` says why EXEC was aborted before it began
   bool read_nothing = false;  // for PeerRequest::asks_reads; false: it may have read
-  int64_t took_ns = 0;        // not sent: what a command has taken on this node
-  bool too_long = false;      // not sent: the reply was given up, and the client is to be closed
-  std::string error;          // instead of everything below when not empty; without '-' and CRLF
+  // The sender of the request answers with a notice kReceived. Only for nodes of protocol
+  // kProtocolWithNotices or later.
+  bool asks_ack = false;
+  std::optional<uint32_t> owed_at;  // not sent: the core whose OwedReplies have it
+  int64_t took_ns = 0;              // not sent: what a command has taken on this node
+  bool too_long = false;  // not sent: the reply was given up, and the client is to be closed
+  std::string error;      // instead of everything below when not empty; without '-' and CRLF
   std::vector<std::string> replies;  // one for each command, as RESP
   std::vector<uint64_t> revisions;   // kWatch: one for each key
 
@@ -164,6 +170,7 @@ struct PeerReply {
   // The reply to a multi-partition request whose partitions aren't all led here. Nothing has run.
   static PeerReply NotColocated();
   bool IsNotColocated() const;
+  size_t ReplyBytes() const;  // of `replies`
   // The reply of a command, as RESP.
   std::string TakeBytes();
 };
@@ -180,18 +187,33 @@ struct PeerCancel {
   PeerCancelMode mode = PeerCancelMode::kGone;
 };
 
+// Only for nodes of protocol kProtocolWithNotices or later.
+struct PeerNotice {
+  // The numbers are sent to peers; never renumber.
+  enum class Type : uint8_t {
+    kReceived = 1,  // the reply to request `id` has arrived (PeerReply::asks_ack)
+    kEnding = 2,    // the node is about to close the link (engine/route/farewells.h)
+    kQuiet = 3,     // the answer: no request is outstanding on the link, and none will follow
+  };
+  Type type = Type::kReceived;
+  uint64_t id = 0;
+  uint64_t losses = 0;  // with kReceived: as in a request, since that one may have been given up
+};
+
 // The clients' addresses and names are cut to this length.
 inline constexpr size_t kMaxPeerNameBytes = 256;
 
 std::string EncodePeerRequest(const PeerRequest& request);
 std::string EncodePeerReply(const PeerReply& reply);
 std::string EncodePeerCancel(const PeerCancel& cancel);
+std::string EncodePeerNotice(const PeerNotice& notice);
 
 // The opposite, from all of `bytes`. Corruption for anything that Encode… doesn't write,
 // Unsupported for another version; the result is then undefined.
 Status DecodePeerRequest(std::string_view bytes, PeerRequest* request);
 Status DecodePeerReply(std::string_view bytes, PeerReply* reply);
 Status DecodePeerCancel(std::string_view bytes, PeerCancel* cancel);
+Status DecodePeerNotice(std::string_view bytes, PeerNotice* notice);
 
 // `series` is empty at first. REQUIRES: the requests run commands, and name the same partition.
 void AppendToSeries(std::string* series, const PeerRequest& request);

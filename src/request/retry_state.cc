@@ -123,10 +123,14 @@ PeerReply LostAnswer(const RetryState::Kind& kind, bool is_write, bool proposed)
                                                       : PeerOutcome::kLostRead);
 }
 
-bool EndsSeries(const RetryState::Kind& kind, const PeerReply& reply) {
-  if (!kind.has_receipt) return AttemptedInSeries(reply).has_value();
+bool MayLackReceipt(const RetryState::Kind& kind, const PeerReply& reply) {
+  if (!kind.has_receipt) return false;
   const auto is_error = [](const std::string& one) { return one.starts_with('-'); };
   return !reply.error.empty() || std::ranges::any_of(reply.replies, is_error);
+}
+
+bool EndsSeries(const RetryState::Kind& kind, const PeerReply& reply) {
+  return kind.has_receipt ? MayLackReceipt(kind, reply) : AttemptedInSeries(reply).has_value();
 }
 
 std::string_view WhyNotWithoutReceipt(const Once& once, int64_t now_ms) {

@@ -114,8 +114,11 @@ class RetryState {
 std::string_view LostReply(bool is_write, bool proposed);
 // The same for a request from a router, which gets back what may run again.
 PeerReply LostAnswer(const RetryState::Kind& kind, bool is_write, bool proposed);
+// Whether the request has ONCE, and its reply is an error, which may have left no receipt. If that
+// reply is lost, the sender repeats the request, and it runs.
+bool MayLackReceipt(const RetryState::Kind& kind, const PeerReply& reply);
 // Whether the rest of a series has to go back after this reply, since the sender may repeat the
-// request. With ONCE it does so if the reply is lost, and an error may have left no receipt.
+// request.
 bool EndsSeries(const RetryState::Kind& kind, const PeerReply& reply);
 // The error for a request that has found no receipt, if that proves nothing by now; else empty.
 std::string_view WhyNotWithoutReceipt(const Once& once, int64_t now_ms);

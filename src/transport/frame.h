@@ -46,8 +46,9 @@ enum class ItemKind : uint8_t {
   kMeeting = 23,      // between tools on stopped nodes (tools/meeting.h)
   kAskPositions = 24,  // of a consistent cut (cluster/cut_positions.h)
   kPositions = 25,     // the answer
+  kNotice = 26,        // about the requests on this link (request/peer_request.h)
 };
-inline constexpr uint8_t kMaxItemKind = 25;
+inline constexpr uint8_t kMaxItemKind = 26;
 
 // "HFF1": also the version of the format.
 inline constexpr uint32_t kFrameMagic = 0x31464648;

@@ -44,13 +44,12 @@ void Forwarding::OnItem(uint64_t link, transport::ItemKind kind, std::string_vie
     case transport::ItemKind::kRequest:
       status = server_.OnRequest(link, bytes);
       break;
-    case transport::ItemKind::kReply: {
-      PeerReply reply;
-      status = DecodePeerReply(bytes, &reply);
-      if (!status.ok()) break;
-      if (Delegations::Owns(reply.id)) return delegations_.OnReply(link, std::move(reply));
-      return router_.OnReply(link, std::move(reply));
-    }
+    case transport::ItemKind::kReply:
+      status = OnReplyItem(link, bytes);
+      break;
+    case transport::ItemKind::kNotice:
+      status = OnNoticeItem(link, bytes);
+      break;
     case transport::ItemKind::kCancel:
       status = server_.OnCancel(link, bytes);
       break;
@@ -60,6 +59,44 @@ void Forwarding::OnItem(uint64_t link, transport::ItemKind kind, std::string_vie
   if (status.ok()) return;
   LogWarning("link to another node: {}", status.message());
   links_->Close(link, status);
+}
+
+Status Forwarding::OnReplyItem(uint64_t link, std::string_view bytes) {
+  PeerReply reply;
+  RETURN_IF_ERROR(DecodePeerReply(bytes, &reply));
+  if (reply.asks_ack) {
+    const uint64_t losses = router_.LossesAt(links_->PeerOf(link).node);
+    Tell(link, transport::ItemKind::kNotice,
+         EncodePeerNotice({PeerNotice::Type::kReceived, reply.id, losses}));
+  }
+  if (Delegations::Owns(reply.id)) {
+    delegations_.OnReply(link, std::move(reply));
+  } else {
+    router_.OnReply(link, std::move(reply));
+  }
+  return Status::Ok();
+}
+
+Status Forwarding::OnNoticeItem(uint64_t link, std::string_view bytes) {
+  PeerNotice notice;
+  RETURN_IF_ERROR(DecodePeerNotice(bytes, &notice));
+  if (notice.type == PeerNotice::Type::kReceived) server_.OnAck(link, notice);
+  return Status::Ok();
+}
+
+void Forwarding::Tell(uint64_t link, transport::ItemKind kind, std::string bytes, uint64_t client) {
+  if (!links_->Send(link, kind, bytes, client))
+    untold_.push_back({link, kind, std::move(bytes), client});
+}
+
+void Forwarding::TurnEnd() {
+  if (!untold_.empty()) {
+    for (Untold& one : std::exchange(untold_, {})) {
+      const bool is_up = links_->ProtocolOf(one.link) != 0;
+      if (is_up) Tell(one.link, one.kind, std::move(one.bytes), one.client);
+    }
+  }
+  replies_wait_ = server_.SendWaiting() || !untold_.empty();
 }
 
 void Forwarding::OnLinkDown(uint64_t link) {
@@ -143,7 +180,7 @@ void Forwarding::CancelHolding(uint64_t client) {
 }
 
 bool Forwarding::owes_replies() const {
-  return std::ranges::any_of(pipelines_, [](const auto& one) { return one.second.sender != 0; });
+  return std::ranges::any_of(pipelines_, [](const auto& one) { return one.second.is_of_peer(); });
 }
 
 void Forwarding::NoteRun(uint64_t client, uint32_t partition, bool writes) {
@@ -272,6 +309,13 @@ Admission Admit(Partition& partition, const Origin& origin, const PeerRequest& r
   return partition.Admit(origin, requests, passes_script, request.watched);
 }
 
+bool IsKeepAlive(const PeerRequest& request) {
+  if (request.type != PeerRequestType::kCommand) return false;
+  const PeerCommand& one = request.commands[0];
+  const Request only{one.command, one.args.args(), one.db};
+  return IsLeaseKeepAlive({&only, 1});
+}
+
 }  // namespace
 
 void Forwarding::RunFor(std::shared_ptr<Routed> routed) {
@@ -307,7 +351,7 @@ void Forwarding::RunFor(std::shared_ptr<Routed> routed) {
   }
   if (routed->blocks() && request.waited_ms > 0)
     routed->request.waited_ms = NowMs() - routed->retry.began_ms();
-  RunRequest(partition, request, origin,
+  RunRequest(partition, request, origin, /*observer=*/nullptr,
              [this, routed = std::move(routed)](PeerReply reply) mutable {
                Return(std::move(routed), std::move(reply));
              });
@@ -329,13 +373,18 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
     partition->handover().Receive(request.commands[0].args.args()[0]);
     return ReplyToPeer(origin.place, PeerReply());
   }
+  // Not charged to this node: the other one bounds what it has under way here.
+  const auto to_run_again = [&]() -> HeldRequest {
+    return {origin.place, [this, home, caller, held = std::move(request)]() mutable {
+              RunForPeer(home, caller, std::move(held));
+            }};
+  };
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
-    // Not charged to this node: the other one bounds what it has under way here.
-    auto again = [this, home, caller, request = std::move(request)]() mutable {
-      RunForPeer(home, caller, std::move(request));
-    };
-    partition->Hold(std::move(admission), {origin.place, std::move(again)});
-    return;
+    return partition->Hold(std::move(admission), to_run_again());
+  }
+  if (owed_.Holds(origin) && partition->ready() && !IsKeepAlive(request)) {
+    const std::string connection = origin.Name();
+    return partition->queue().Add(connection, to_run_again(), {awaited::Delivery{connection}});
   }
   const bool is_outdated = request.IsOutdatedIn(partition->leadership().term()) || IsLate(request);
   const uint64_t period = is_outdated ? 0 : partition->ready_period();
@@ -343,17 +392,37 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
     return ReplyToPeer(origin.place, PeerReply::Back(PeerOutcome::kNotLeader));
   }
   if (std::string why = host_->WhyRevoked(request); !why.empty()) {
-    return ReplyToPeer(origin.place, PeerReply::Error(why));
+    owed_.OnReplyMade(origin, why.size(), /*may_run_again=*/request.once.has_value());
+    return SendOwedReply(origin.place, PeerReply::Error(why));
   }
-  RunRequest(partition, request, origin, [this, place = origin.place](PeerReply reply) {
-    ReplyToPeer(place, std::move(reply));
+  RunRequest(partition, request, origin, &owed_, [this, place = origin.place](PeerReply reply) {
+    SendOwedReply(place, std::move(reply));
   });
+}
+
+void Forwarding::SendOwedReply(const ReplyAddress& place, PeerReply&& reply) {
+  if (const OwedReplies::Reply* const owed = owed_.Find(place)) {
+    reply.owed_at = number_;
+    reply.asks_ack = owed->needs_ack;
+  }
+  ReplyToPeer(place, std::move(reply));
+}
+
+void Forwarding::OnDelivered(const ReplyAddress& place) {
+  const std::optional<std::string> connection = owed_.Remove(place);
+  if (!connection.has_value()) return;
+  for (const SlotMap::Row& row : host_->map().all()) {
+    Partition* const own = host_->FindPartition(row.id);
+    if (own == nullptr || own->queue().empty()) continue;
+    own->queue().Wake(awaited::Delivery{*connection});
+    own->queue().Run();
+  }
 }
 
 void Forwarding::RunSeries(uint32_t home, uint64_t caller, std::vector<PeerRequest> requests) {
   const uint64_t client = host_->NextClientId();
   Pipeline& pipeline = PipelineOf(client);
-  pipeline.sender = caller;
+  pipeline.sender = {home, caller, requests.front().id};
   pipeline.is_broken = core_->draining();
   Operation::Series series;
   series.reserve(requests.size());
@@ -395,8 +464,9 @@ void Forwarding::CancelForPeer(const ReplyAddress& place, const PeerCancel& canc
 }
 
 void Forwarding::PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched) {
+  owed_.Forget(caller);
   for (const auto& [client, pipeline] : pipelines_) {
-    if (pipeline.sender != caller) continue;
+    if (pipeline.sender.client != caller) continue;
     for (const auto& one : pipeline.operations) one->Cancel();  // none blocks, so none ends here
   }
   for (const SlotMap::Row& row : host_->map().all()) {

@@ -18,6 +18,7 @@
 #include "engine/route/delegations.h"
 #include "engine/route/epoch_guard.h"
 #include "engine/route/operation.h"
+#include "engine/route/owed_replies.h"
 #include "engine/route/peer_links.h"
 #include "engine/route/peer_server.h"
 #include "engine/route/route_host.h"
@@ -53,7 +54,7 @@ class Forwarding final : public RouterHost {
   // no other nodes.
   void SetLinks(PeerLinks* links);
   void OnLinkUp() { router_.LinkUp(); }
-  // Items of kinds kRequest, kReply and kCancel. Closes links that send nonsense.
+  // Items of kinds kRequest, kReply, kCancel and kNotice. Closes links that send nonsense.
   void OnItem(uint64_t link, transport::ItemKind kind, std::string_view bytes);
   void OnLinkDown(uint64_t link);
   // Leads or LeaderOf have changed. On every core. `leads`: what Leads was then, whatever it is
@@ -65,7 +66,7 @@ class Forwarding final : public RouterHost {
   void TakeMap() { router_.MapChanged(); }
   void Forget(uint32_t partition) { guard_.ForgetPartition(partition); }
   // Once a turn, before the transport's Flush.
-  void TurnEnd() { replies_wait_ = server_.SendWaiting(); }
+  void TurnEnd();
   // Monotonic ms at which it wants to be called again at the latest; 0: no wish.
   int64_t Tick();
   // A partition answers a blocked request, or gives it back. Both return false, and leave their
@@ -106,6 +107,9 @@ class Forwarding final : public RouterHost {
   // Ends the watches of these keys, wherever they are.
   void Unwatch(std::vector<WatchedKey> watched);
 
+  // Sends a small item that must not be dropped: it waits for room as long as the link is up.
+  void Tell(uint64_t link, transport::ItemKind kind, std::string bytes, uint64_t client = 0);
+
   // ---- Cores and leaders.
   // Runs `task(forwarding)` on the partition's core: at once if it is this one, else as a message.
   template <typename Task>
@@ -123,6 +127,8 @@ class Forwarding final : public RouterHost {
   // The same for a series. Caller 0 is that core itself.
   void RunSeries(uint32_t home, uint64_t caller, std::vector<PeerRequest> requests);
   void CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel);
+  // One of the OwedReplies is delivered.
+  void OnDelivered(const ReplyAddress& place);
   void PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched);
   void SenderGone(uint64_t sender) { guard_.Forget(sender); }
 
@@ -150,12 +156,22 @@ class Forwarding final : public RouterHost {
   CoreStats* stats() override;
 
  private:
+  // See Tell.
+  struct Untold {
+    uint64_t link = 0;
+    transport::ItemKind kind{};
+    std::string bytes;
+    uint64_t client = 0;
+  };
+
   template <typename Task>
   void AtCore(uint32_t core, Task&& task) {
     if (core == number_) return task(*this);
     host_->Post(core, [&there = host_->ForwardingOf(core),
                        task = std::forward<Task>(task)]() mutable { task(there); });
   }
+  Status OnReplyItem(uint64_t link, std::string_view bytes);
+  Status OnNoticeItem(uint64_t link, std::string_view bytes);
   std::shared_ptr<Operation> NewOwn(uint32_t partition, PeerRequestType type, Done done);
   // Wraps `done`, so that it is never called from code that is using a partition.
   Done InLaterTask(Done done);
@@ -164,6 +180,8 @@ class Forwarding final : public RouterHost {
   void RunFor(std::shared_ptr<Routed> routed);
   void Return(std::shared_ptr<Routed> routed, PeerReply&& reply);
   void ReplyToPeer(const ReplyAddress& place, PeerReply&& reply);
+  // The same for a reply that may be among the OwedReplies.
+  void SendOwedReply(const ReplyAddress& place, PeerReply&& reply);
 
   const std::unique_ptr<RouteHost> host_;
   PartitionHost* const core_;
@@ -178,6 +196,8 @@ class Forwarding final : public RouterHost {
   Senders senders_;
   EpochGuard guard_;
   AffinitySample affinity_;
+  OwedReplies owed_;
+  std::vector<Untold> untold_;  // at most two for each outstanding request, or link
   bool replies_wait_ = false;
 };
 

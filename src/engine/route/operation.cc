@@ -321,7 +321,7 @@ void Operation::Refuse(std::string_view why) {
 void Operation::Finish(PeerReply&& result) {
   if (is_answered()) return;
   retry.Correct(request, &result);
-  if (is_attempt && pipeline_ != nullptr) pipeline_->is_broken |= EndsSeries(retry.kind(), result);
+  if (is_attempt && pipeline_ != nullptr) NoteInSeries(result);
   End();
   if (answer != nullptr) {
     std::exchange(answer, nullptr)(std::move(result));

@@ -36,14 +36,22 @@ class RouteHost;
 // an attempt only when the one before it can't be overtaken (Operation::LetsFollow), or together
 // with it. A blocking operation is the last one.
 struct Pipeline {
+  // With more bytes of replies for another node, the rest of a series goes back. Its sender tries
+  // again when it has received them.
+  static constexpr size_t kMostReplyBytes = size_t{4} << 20;
+
   std::list<std::shared_ptr<Operation>> operations;
   absl::flat_hash_map<uint32_t, LastRun> last_runs;  // by partition; see RouterHost::LastRunOf
   uint64_t joined = 0;                               // counts the operations
   LastRun last_in_series;                            // by that count
-  // If the operations are the attempts of a series: its link, as PeerServer names it, and whether
-  // the sender may repeat one of them, so that the others have to go back.
-  uint64_t sender = 0;
+  // If the operations are the attempts of a series: the place of its first reply, whose client is
+  // the link as PeerServer names it, or 0 for another core. Then the bytes of its replies so far,
+  // and whether the other attempts have to go back, as when the sender may repeat an earlier one.
+  ReplyAddress sender;
+  size_t reply_bytes = 0;
   bool is_broken = false;
+
+  bool is_of_peer() const { return sender.client != 0; }
 };
 
 class Operation final : public Routed, public std::enable_shared_from_this<Operation> {
@@ -159,6 +167,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void FinishAfterCaches(PeerReply result, std::vector<uint32_t> changed);
   void Refuse(std::string_view why);
   void Finish(PeerReply&& result);
+  // Notes the reply in the series that this attempt is a member of.
+  void NoteInSeries(const PeerReply& result);
   void End();
 
   // ---- operation_multi_partition.cc: the choice among local, forwarded and distributed.
@@ -210,8 +220,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // Runs this operation, and those behind it that can run at once, too.
   void RunLocalTxns();
   // Returns whether the request has run for good. Without `may_wait` it stays queued if it can't
-  // start.
-  bool RunLocalTxn(bool may_wait);
+  // start. Adds the size of its replies to `reply_bytes`.
+  bool RunLocalTxn(bool may_wait, size_t* reply_bytes);
   bool Admit(std::span<const Request> requests, bool may_wait);
   void HoldAt(Partition* partition, Admission admission);
   void Block(const LocalTxn::Blocked& blocked);

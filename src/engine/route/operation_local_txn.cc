@@ -31,16 +31,18 @@ void Operation::RunLocalTxns() {
   constexpr int64_t kLongestMs = 5;
   const int64_t until_ms = Next() == nullptr ? 0 : home_.NowMs() + kLongestMs;
   const bool is_first = Previous() == nullptr;
-  if (!RunLocalTxn(/*may_wait=*/true) || !is_first) return;
+  const size_t most_bytes = is_attempt ? Pipeline::kMostReplyBytes : SIZE_MAX;
+  size_t reply_bytes = 0;
+  if (!RunLocalTxn(/*may_wait=*/true, &reply_bytes) || !is_first) return;
   for (Operation* next = Next(); next != nullptr && home_.NowMs() < until_ms; next = next->Next()) {
-    const bool may_run = (is_attempt || next->request.IsMultiPartition()) &&
-                         next->answer_gated == nullptr && next->MayGoAlong() &&
-                         next->RunsAt(host_.node_id());
-    if (!may_run || !next->RunLocalTxn(/*may_wait=*/false)) return;
+    const bool may_run =
+        reply_bytes <= most_bytes && (is_attempt || next->request.IsMultiPartition()) &&
+        next->answer_gated == nullptr && next->MayGoAlong() && next->RunsAt(host_.node_id());
+    if (!may_run || !next->RunLocalTxn(/*may_wait=*/false, &reply_bytes)) return;
   }
 }
 
-bool Operation::RunLocalTxn(bool may_wait) {
+bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   if (may_wait) state_ = State::kWaiting;
   std::vector<Request> requests;
   requests.reserve(request.commands.size());
@@ -104,6 +106,7 @@ bool Operation::RunLocalTxn(bool may_wait) {
   }
   state_ = State::kRunning;
   if (!is_pipelined) LeavePipeline();  // it won't run again
+  for (const std::string& one : replies) *reply_bytes += one.size();
   OnRun(first, /*is_home=*/true, result, std::move(replies));
   return result.is_write || !request.once.has_value();  // see EndsSeries
 }

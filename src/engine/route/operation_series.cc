@@ -150,6 +150,12 @@ void Operation::OnDelegated(std::optional<PeerReply> result) {
   FinishAfterCaches(std::move(*result), PartitionsOf(host_.map(), host_.wide_scripts(), request));
 }
 
+void Operation::NoteInSeries(const PeerReply& result) {
+  if (pipeline_->is_of_peer()) pipeline_->reply_bytes += result.ReplyBytes();
+  pipeline_->is_broken |=
+      EndsSeries(retry.kind(), result) || pipeline_->reply_bytes > Pipeline::kMostReplyBytes;
+}
+
 void Operation::NoteRunInSeries() {
   if (pipeline_ != nullptr) pipeline_->last_in_series.Note(number_, writes());
 }

@@ -250,41 +250,60 @@ void PeerServer::ForgetWatches(const SlotRange& slots) {
 }
 
 void PeerServer::Reply(uint64_t caller, uint64_t id, PeerReply&& reply) {
+  std::optional<uint32_t> owed_at = reply.owed_at;
   const auto link = link_of_.find(caller);
-  if (link == link_of_.end()) return;
+  if (link == link_of_.end()) {
+    if (owed_at.has_value()) NoteDelivered(*owed_at, caller, id);
+    return;
+  }
   Caller& to = by_link_.find(link->second)->second;
   if (!to.operations.empty()) to.operations.erase(id);
   reply.id = id;
+  reply.asks_ack = reply.asks_ack && links_->ProtocolOf(to.link) >= kProtocolWithNotices;
+  if (reply.asks_ack) to.unacked[id] = *std::exchange(owed_at, std::nullopt);
   std::string bytes = EncodePeerReply(reply);
   if (bytes.size() > links_->max_item_bytes()) {
     PeerReply error = PeerReply::Error(kReplyTooLargeToForward);
     error.id = reply.id;
+    error.asks_ack = reply.asks_ack;
     bytes = EncodePeerReply(error);
   }
   // Small replies have room when large ones have not.
   if ((to.unsent.empty() || bytes.size() <= transport::PieceSender::kPieceBytes) &&
       links_->Send(to.link, transport::ItemKind::kReply, bytes, reply.id)) {
+    if (owed_at.has_value()) NoteDelivered(*owed_at, caller, id);
     return;
   }
-  to.unsent_bytes += bytes.size();
-  to.unsent.push_back({reply.id, std::move(bytes)});
-  if (to.unsent_bytes > kMaxUnsentBytes) {
-    links_->Close(to.link, Status::NoSpace("too many replies wait for the node to read them"));
-  }
+  to.unsent.push_back({id, std::move(bytes), owed_at});
 }
 
 bool PeerServer::SendWaiting() {
   bool waiting = false;
   for (auto& [link, caller] : by_link_) {
     while (!caller.unsent.empty()) {
-      const auto& [id, bytes] = caller.unsent.front();
-      if (!links_->Send(link, transport::ItemKind::kReply, bytes, id)) break;
-      caller.unsent_bytes -= bytes.size();
+      const Unsent& reply = caller.unsent.front();
+      if (!links_->Send(link, transport::ItemKind::kReply, reply.bytes, reply.id)) break;
+      if (reply.owed_at.has_value()) NoteDelivered(*reply.owed_at, caller.id, reply.id);
       caller.unsent.pop_front();
     }
     waiting |= !caller.unsent.empty();
   }
   return waiting;
+}
+
+void PeerServer::OnAck(uint64_t link, const PeerNotice& notice) {
+  const auto it = by_link_.find(link);
+  if (it == by_link_.end()) return;
+  Caller& caller = it->second;
+  caller.sender->NoteLosses(notice.losses);
+  const auto unacked = caller.unacked.extract(notice.id);
+  if (!unacked.empty()) NoteDelivered(unacked.mapped(), caller.id, notice.id);
+}
+
+void PeerServer::NoteDelivered(uint32_t core, uint64_t caller, uint64_t id) {
+  RouteHost& host = forwarding_.host();
+  const ReplyAddress place{forwarding_.number(), caller, id};
+  host.Post(core, [&there = host.ForwardingOf(core), place] { there.OnDelivered(place); });
 }
 
 }  // namespace holdfast::engine

@@ -19,6 +19,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -36,8 +37,6 @@ class PeerServer {
  public:
   // How many keys the clients behind one link may watch.
   static constexpr size_t kMaxWatches = 100'000;
-  // Bytes of replies that may wait for the peer to read them. With more the link is closed.
-  static constexpr size_t kMaxUnsentBytes = size_t{256} << 20;
 
   explicit PeerServer(Forwarding* forwarding);
   ~PeerServer();
@@ -46,6 +45,8 @@ class PeerServer {
   // Not ok: the item is malformed, and the link has to be closed.
   Status OnRequest(uint64_t link, std::string_view bytes);
   Status OnCancel(uint64_t link, std::string_view bytes);
+  // REQUIRES: the notice is of type kReceived.
+  void OnAck(uint64_t link, const PeerNotice& notice);
   void LinkDown(uint64_t link);
 
   // The outcome of request `id` of `caller`. Ignored when its link is gone.
@@ -57,12 +58,18 @@ class PeerServer {
   bool HasCaller(uint64_t caller) const { return !link_of_.empty() && link_of_.contains(caller); }
 
  private:
+  struct Unsent {
+    uint64_t id = 0;
+    std::string bytes;
+    std::optional<uint32_t> owed_at;  // the core that is told when the link has taken it
+  };
   struct Caller {
     uint64_t id = 0;
     uint64_t link = 0;
     std::shared_ptr<Sender> sender;
-    std::deque<std::pair<uint64_t, std::string>> unsent;  // with their requests' ids
-    size_t unsent_bytes = 0;
+    // Replies for which the link has no room. OwedReplies and Pipeline::kMostReplyBytes bound them.
+    std::deque<Unsent> unsent;
+    absl::flat_hash_map<uint64_t, uint32_t> unacked;  // PeerReply::owed_at, by the request's id
     // How often each key is watched, by WatchName.
     absl::flat_hash_map<std::string, uint32_t> watches;
     size_t watch_count = 0;
@@ -77,6 +84,8 @@ class PeerServer {
   // Sets Once::provable_until_ms by this node's clock.
   void TakeOnceLimit(PeerRequest* request) const;
   Status OnSeries(uint64_t link, std::string_view bytes);
+  // Tells the core that has made the reply, in a later task.
+  void NoteDelivered(uint32_t core, uint64_t caller, uint64_t id);
   // Counts the request's watches in or out. False when there would be too many.
   bool CountWatches(Caller* caller, PeerRequest* request);
 

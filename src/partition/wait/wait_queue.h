@@ -118,11 +118,17 @@ struct LatchTurn {
 struct Index {
   auto operator<=>(const Index&) const = default;
 };
+// The delivery of an earlier reply to another node's client (engine/route/owed_replies.h).
+struct Delivery {
+  std::string connection;
+  auto operator<=>(const Delivery&) const = default;
+};
 
 }  // namespace awaited
 
-using WaitReason = std::variant<awaited::Fiber, awaited::Value, awaited::Expiry, awaited::Store,
-                                awaited::Copy, awaited::Latch, awaited::LatchTurn, awaited::Index>;
+using WaitReason =
+    std::variant<awaited::Fiber, awaited::Value, awaited::Expiry, awaited::Store, awaited::Copy,
+                 awaited::Latch, awaited::LatchTurn, awaited::Index, awaited::Delivery>;
 
 // Keeps a value in memory while a copy of it lives, on whatever thread; see ColdValues::Pin.
 using ValuePin = std::shared_ptr<char>;
