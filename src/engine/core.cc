@@ -422,6 +422,11 @@ uint64_t Core::CountUnanswered() const {
 }
 
 void Core::CheckDrained() {
+  if (transport_ != nullptr) {
+    const bool has_left = forwarding_->farewells().TakeLeave(transport_->LinkIds());
+    transport_->Flush();
+    if (!has_left) return;
+  }
   if (CountUnanswered() > 0 || forwarding_->owes_replies()) return;
   persister_->Flush(std::exchange(drained_, nullptr));
 }

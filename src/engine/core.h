@@ -78,7 +78,8 @@ class Core final : private CoreLoop,
   void OpenTransport(transport::Credentials credentials, transport::TransportOptions options);
   // Null when the node is alone.
   transport::Transport* transport() { return transport_.get(); }
-  // Takes no more requests, lets what is in flight finish, flushes the store; then `done` runs.
+  // Takes no more requests, lets what is in flight finish, also from other nodes, and flushes the
+  // store. Then `done` runs.
   void Drain(absl::AnyInvocable<void()> done);
   // Ends what is suspended, without a reply. REQUIRES: the loop has ended.
   void AbandonRuns();

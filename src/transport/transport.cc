@@ -320,6 +320,14 @@ PeerLink* Transport::FindLink(uint64_t id) const {
   return found != up_.end() && found->second->up() ? found->second : nullptr;
 }
 
+std::vector<uint64_t> Transport::LinkIds() const {
+  std::vector<uint64_t> ids;
+  for (const auto& [id, link] : up_) {
+    if (link->up()) ids.push_back(id);
+  }
+  return ids;
+}
+
 bool Transport::Send(raft::NodeId to, ItemKind kind, std::string_view head, std::string_view body,
                      uint64_t stream) {
   if (PeerLink* const link = Need(to)) return link->Send(kind, head, body, stream);

@@ -112,6 +112,9 @@ class Transport {
   // The link with PeerLink::id() `id`, while it is up.
   PeerLink* FindLink(uint64_t id) const;
 
+  // The ids of all links that are up.
+  std::vector<uint64_t> LinkIds() const;
+
   // Closes the links to nodes that can't read what version `protocol` writes.
   void CloseOlderThan(uint16_t protocol);
 

@@ -107,6 +107,10 @@ void Delegations::LinkDown(uint64_t link) {
   for (const uint64_t id : lost) End(id);
 }
 
+bool Delegations::AwaitsReplies(uint64_t link) const {
+  return std::ranges::any_of(sent_, [link](const auto& one) { return one.second.link == link; });
+}
+
 bool Delegations::WatchFormerLeaders() {
   const SlotMap& map = home_.host().map();
   const int64_t patience_ms = std::min(home_.RetryTimeoutMs() / 2, Router::kLatestAnswerMs);

@@ -47,6 +47,7 @@ class Delegations {
   // Link 0 is that to the other cores of this node.
   void OnReply(uint64_t link, PeerReply reply);
   void LinkDown(uint64_t link);
+  bool AwaitsReplies(uint64_t link) const;
   // Gives up former leaders, by the router's limits. Returns whether some are still waited for.
   bool WatchFormerLeaders();
 

@@ -80,7 +80,17 @@ Status Forwarding::OnReplyItem(uint64_t link, std::string_view bytes) {
 Status Forwarding::OnNoticeItem(uint64_t link, std::string_view bytes) {
   PeerNotice notice;
   RETURN_IF_ERROR(DecodePeerNotice(bytes, &notice));
-  if (notice.type == PeerNotice::Type::kReceived) server_.OnAck(link, notice);
+  switch (notice.type) {
+    case PeerNotice::Type::kReceived:
+      server_.OnAck(link, notice);
+      break;
+    case PeerNotice::Type::kEnding:
+      farewells_.OnEnding(link);
+      break;
+    case PeerNotice::Type::kQuiet:
+      farewells_.OnQuiet(link);
+      break;
+  }
   return Status::Ok();
 }
 
@@ -90,6 +100,7 @@ void Forwarding::Tell(uint64_t link, transport::ItemKind kind, std::string bytes
 }
 
 void Forwarding::TurnEnd() {
+  farewells_.TurnEnd();
   if (!untold_.empty()) {
     for (Untold& one : std::exchange(untold_, {})) {
       const bool is_up = links_->ProtocolOf(one.link) != 0;
@@ -100,6 +111,7 @@ void Forwarding::TurnEnd() {
 }
 
 void Forwarding::OnLinkDown(uint64_t link) {
+  farewells_.LinkDown(link);
   server_.LinkDown(link);
   router_.LinkDown(link);
   delegations_.LinkDown(link);
@@ -511,6 +523,7 @@ uint64_t Forwarding::LinkTo(raft::NodeId node) const {
 
 bool Forwarding::Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,
                       uint64_t client) {
+  if (kind == transport::ItemKind::kRequest && farewells_.IsEnding(link)) return false;
   return links_ != nullptr && links_->Send(link, kind, bytes, client);
 }
 

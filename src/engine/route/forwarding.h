@@ -17,6 +17,7 @@
 #include "engine/route/affinity_sample.h"
 #include "engine/route/delegations.h"
 #include "engine/route/epoch_guard.h"
+#include "engine/route/farewells.h"
 #include "engine/route/operation.h"
 #include "engine/route/owed_replies.h"
 #include "engine/route/peer_links.h"
@@ -44,6 +45,7 @@ class Forwarding final : public RouterHost {
   Router& router() { return router_; }
   const Router& router() const { return router_; }
   Delegations& delegations() { return delegations_; }
+  Farewells& farewells() { return farewells_; }
   TxnQueue& txn_queue() { return *txn_queue_; }
   AffinitySample& affinity() { return affinity_; }
   // Those of the whole node, which core 0 keeps.
@@ -191,6 +193,7 @@ class Forwarding final : public RouterHost {
   PeerLinks* links_ = nullptr;
   Router router_;
   Delegations delegations_{this};
+  Farewells farewells_{this};
   const std::unique_ptr<TxnQueue> txn_queue_;
   PeerServer server_;
   Senders senders_;

@@ -489,6 +489,13 @@ void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
   Update(&lane);
 }
 
+bool Router::AwaitsReplies(uint64_t link) const {
+  return std::ranges::any_of(lanes_, [link](const auto& of_partition) {
+    const Lane& lane = of_partition.second;
+    return lane.link == link && lane.sent > lane.sent_blocking;
+  });
+}
+
 void Router::Drain() {
   draining_ = true;
   for (auto& [p, lane] : lanes_) {

@@ -61,8 +61,8 @@ class RouterHost {
   virtual void PassOn(RoutedRequests /*requests*/) {}
   // The link to send to a node by; 0: none is up.
   virtual uint64_t LinkTo(raft::NodeId node) const = 0;
-  // False: not taken, because it is down or too much waits. `client`: whose request or cancellation
-  // it is. Those of other clients may overtake it.
+  // False: not taken, because it is down or ending, or too much waits. `client`: whose request or
+  // cancellation it is. Those of other clients may overtake it.
   virtual bool Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,
                     uint64_t client) = 0;
   // The version that both ends of the link speak (base/protocol.h).
@@ -155,6 +155,8 @@ class Router {
   // Deadlines and retries; at least every second. Returns when it wants to be called again at the
   // latest; 0: no wish.
   int64_t Tick();
+  // Whether requests that don't block are outstanding on the link.
+  bool AwaitsReplies(uint64_t link) const;
   // The node shuts down: nothing is held any more.
   void Drain();
 
