@@ -1,4 +1,5 @@
 // A core as its operations, router and peer server see it (engine/route/route_host.h).
+#include <algorithm>
 #include <utility>
 
 #include "base/protocol.h"
@@ -52,6 +53,16 @@ class CoreRouteHost final : public RouteHost {
 
   std::string WhyRevoked(const PeerRequest& request) override {
     return core_.access().WhyRevoked(request.acl_user, request.acl_revision, request.commands);
+  }
+
+  bool IsPaused(const Routed& routed) override {
+    if (core_.pause().until_ms == 0) return false;
+    const Client* const client = core_.FindClient(routed.reply.client);
+    // The client is gone, and the request still must not run during the pause.
+    if (client == nullptr) return routed.writes() || !core_.pause().only_writes;
+    return std::ranges::any_of(routed.request.commands, [&](const PeerCommand& one) {
+      return core_.IsPaused(*client, *one.command, one.args.args());
+    });
   }
 
   void TrackReads(const Routed& routed) override {

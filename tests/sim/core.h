@@ -49,6 +49,7 @@ class Core final : public engine::RouteHost, public engine::PeerLinks {
   engine::TxnSetting MakeTxnSetting() override;
   engine::Colocation ColocateLeaders(const std::vector<uint32_t>&, bool required) override;
   std::string WhyRevoked(const engine::PeerRequest&) override { return {}; }
+  bool IsPaused(const engine::Routed&) override { return false; }
   void TrackReads(const engine::Routed&) override {}
   std::string_view AttachScripts(engine::PeerRequest*) override { return {}; }
   void AfterCaches(const engine::ReplyAddress&, std::vector<uint32_t>, Task then) override {

@@ -187,7 +187,9 @@ std::map<std::string, int64_t> AskClients(engine::Core& core,
     std::string line;
     if (!query.kills) AppendClientLine(*client, asks ? query.request_bytes : 0, now_ms, &line);
     ++answer[std::move(line)];
-    if (query.kills && !asks) client->Close("killed by CLIENT KILL");
+    if (!query.kills || asks) continue;
+    client->Close("killed by CLIENT KILL");
+    core.forwarding().CancelAll(client->id);
   }
   return answer;
 }

@@ -19,6 +19,7 @@ void Core::SetPause(const Pause& pause) {
   }
   pause_ = {};
   pause_timer_.Stop();
+  forwarding_->EndPause();
   // In the order in which they came. Resumed outside of what is running now: this may be a request
   // of one of them.
   for (const auto& [ticket, id] : paused_clients_) {

@@ -9,7 +9,7 @@
 namespace holdfast::engine {
 
 bool Delegations::Send(uint32_t partition, uint64_t client, std::vector<Member> members) {
-  Series series{partition, home_.LeaderOf(partition), 0, std::move(members)};
+  Series series{partition, home_.LeaderOf(partition), 0, std::move(members), client};
   if (home_.Leads(partition)) {
     SendToCore(series);
   } else {
@@ -69,6 +69,19 @@ void Delegations::SendTo(raft::NodeId node, Member member) {
   }
   series.members.push_back(std::move(member));
   Keep(std::move(series));
+}
+
+void Delegations::Cancel(uint64_t client) {
+  for (const auto& [id, series] : sent_) {
+    if (series.client != client) continue;
+    if (series.link != 0) {
+      const PeerCancel cancel{id, series.partition, PeerCancelMode::kGone};
+      home_.Tell(series.link, transport::ItemKind::kCancel, EncodePeerCancel(cancel), client);
+    } else if (home_.host().map().Find(series.partition) != nullptr) {
+      home_.AtPartition(series.partition, [sender = ReplyAddress{home_.number(), 0, id}](
+                                              Forwarding& there) { there.CancelSeries(sender); });
+    }
+  }
 }
 
 void Delegations::Keep(Series series) {

@@ -42,6 +42,10 @@ class Delegations {
   // `done` is never called.
   void SendTo(raft::NodeId node, Member member);
 
+  // Asks the receiver of the client's series, if there is one, to drop what hasn't run yet.
+  // Releases up to 0.4.0 run it all the same.
+  void Cancel(uint64_t client);
+
   // Whether a reply with this id is for OnReply. The router's ids stay below.
   static bool Owns(uint64_t id) { return id >= kFirstId; }
   // Link 0 is that to the other cores of this node.
@@ -59,6 +63,7 @@ class Delegations {
     raft::NodeId node = raft::kNoNode;
     uint64_t link = 0;
     std::vector<Member> members;
+    uint64_t client = 0;
     std::vector<std::optional<PeerReply>> replies = {};
     size_t missing = 0;
     int64_t deposed_ms = 0;  // since when the node is known not to lead; 0: it isn't

@@ -180,15 +180,23 @@ void Forwarding::CancelHolding(uint64_t client) {
   if (last->is_pipelined && !last->LetsFollow()) {
     // Much later they might overwrite what the client has written by its next connection.
     constexpr uint64_t kOrphanMs = 250;
-    const auto cancel_all = [this, client] {
-      const Pipeline* const left = FindPipeline(client);
-      if (left == nullptr) return;
-      for (const auto& one : std::list(left->operations)) one->Cancel();
-    };
-    if (pipeline->operations.front()->waits_for_leaders()) return cancel_all();
-    host_->RunAfter(kOrphanMs, cancel_all);
+    if (pipeline->operations.front()->waits_for_leaders()) return CancelAll(client);
+    host_->RunAfter(kOrphanMs, [this, client] { CancelAll(client); });
   }
   if (last->holds_client && last->request.IsMultiPartition()) last->Cancel();
+}
+
+void Forwarding::CancelAll(uint64_t client) {
+  const Pipeline* const pipeline = FindPipeline(client);
+  if (pipeline == nullptr) return;
+  delegations_.Cancel(client);
+  for (const auto& one : std::list(pipeline->operations)) one->Cancel();
+}
+
+void Forwarding::EndPause() {
+  for (const auto& [client, pipeline] : pipelines_) {
+    for (const auto& one : pipeline.operations) one->EndPause();
+  }
 }
 
 bool Forwarding::owes_replies() const {
@@ -460,7 +468,15 @@ void Forwarding::ReplyToPeer(const ReplyAddress& place, PeerReply&& reply) {
   });
 }
 
+void Forwarding::CancelSeries(const ReplyAddress& sender) {
+  for (const auto& [client, pipeline] : pipelines_) {
+    if (pipeline.sender != sender) continue;
+    for (const auto& one : pipeline.operations) one->Cancel();  // none blocks, so none ends here
+  }
+}
+
 void Forwarding::CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel) {
+  if (Delegations::Owns(cancel.id)) return CancelSeries(place);
   Partition* partition = host_->FindPartition(cancel.partition);
   if (cancel.mode != PeerCancelMode::kGone) {
     const bool with_error = cancel.mode == PeerCancelMode::kError;

@@ -88,6 +88,10 @@ class Forwarding final : public RouterHost {
   // The client is gone. Requests that it had sent without waiting for them still run, but those
   // that are queued behind a series only if that is soon.
   void CancelHolding(uint64_t client);
+  // The client is killed. What hasn't run yet doesn't, unless it is in a lane of the router.
+  void CancelAll(uint64_t client);
+  // CLIENT PAUSE has ended.
+  void EndPause();
   // A request of the client runs in the partition now, without the router. That has to know,
   // if it is to repeat an earlier one (RouterHost::LastRunOf).
   void NoteRun(uint64_t client, uint32_t partition, bool writes);
@@ -128,6 +132,8 @@ class Forwarding final : public RouterHost {
   void RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& request);
   // The same for a series. Caller 0 is that core itself.
   void RunSeries(uint32_t home, uint64_t caller, std::vector<PeerRequest> requests);
+  // `sender`: see Pipeline. The series may have ended.
+  void CancelSeries(const ReplyAddress& sender);
   void CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel);
   // One of the OwedReplies is delivered.
   void OnDelivered(const ReplyAddress& place);

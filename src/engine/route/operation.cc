@@ -125,6 +125,16 @@ void Operation::WakeNext() {
   if (next != nullptr && next->state_ == State::kQueued) next->Wake(home_);
 }
 
+// One that may have run goes on, since the time for its repetition is limited.
+bool Operation::IsPaused() {
+  return was_queued_ && is_pipelined && !is_attempt && !blocks() && !retry.may_have_run() &&
+         host_.IsPaused(*this);
+}
+
+void Operation::EndPause() {
+  if (std::exchange(is_paused_, false)) Wake(home_);
+}
+
 void Operation::Wake(Forwarding& from) {
   from.host().Post(reply.core, [self = shared_from_this()] { self->Proceed(); });
 }
@@ -154,7 +164,12 @@ void Operation::Attempt() {
     host_.TrackReads(*this);
   }
   const Operation* const previous = Previous();
-  if (previous != nullptr && !previous->LetsFollow()) return;
+  if (previous != nullptr && !previous->LetsFollow()) {
+    was_queued_ = true;
+    return;
+  }
+  is_paused_ = IsPaused();
+  if (is_paused_) return retry.RenewDeadline();
   if (IsOvertaken()) return Refuse(kOvertaken);
   if (request.IsMultiPartition() || is_attempt) return AttemptMultiPartition();
   if (host_.map().IsSealed(request.partition) && FollowsKeys()) {
@@ -292,6 +307,7 @@ void Operation::Unblock(bool with_error, Found found) {
 
 void Operation::Cancel() {
   cancel = PeerCancelMode::kGone;
+  EndPause();
   if (!blocks() || is_answered()) return;
   if (state_ == State::kCoordinated) {
     if (const auto coordinator = coordinator_.lock()) coordinator->Unblock(/*with_error=*/true);

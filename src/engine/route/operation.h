@@ -109,6 +109,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool waits_for_leaders() const { return has_timer_ && state_ == State::kWaiting; }
   Pipeline* pipeline() const { return pipeline_; }
 
+  // Goes on if it has waited for the end of CLIENT PAUSE.
+  void EndPause();
   // Goes on after `prepare`. May lock cores.
   void OnPrepared();
 
@@ -131,7 +133,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
 
  private:
   enum class State : uint8_t {
-    kQueued,       // behind an earlier operation of its connection
+    kQueued,       // behind an earlier operation of its connection, or paused
     kRouted,       // in the router's lane, or at the partition to which that has sent it
     kWaiting,      // multi-partition: for leaders, for a partition's queue, or for keys
     kPreparing,    // for `prepare`, or until earlier operations have reached their cores
@@ -149,6 +151,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   const Operation* Previous() const;
   Operation* Next() const;
   void WakeNext();
+  // Whether CLIENT PAUSE has begun while it was queued behind a series.
+  bool IsPaused();
   bool IsBetweenAttempts() const { return state_ == State::kQueued || state_ == State::kWaiting; }
   // Has Attempt called in a later task. `from`: the core whose lock this thread holds.
   void Wake(Forwarding& from);
@@ -246,6 +250,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // ---- Of a request in a series or shared transaction.
   std::vector<uint16_t> slots_;     // see Slots
   size_t most_members_ = SIZE_MAX;  // see Coordinator::Result
+  bool was_queued_ = false;         // it has waited for an earlier operation
+  bool is_paused_ = false;          // it waits for EndPause
   bool has_yielded_ = false;
   bool has_delegated_ = false;  // it was the first of a series, which it is only once
 

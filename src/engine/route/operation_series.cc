@@ -45,8 +45,8 @@ bool Operation::MayShare() {
 }
 
 bool Operation::MayGoAlong() {
-  return is_pipelined && state_ == State::kQueued && !cancel.has_value() && !IsOvertaken() &&
-         (!retry.may_have_run() || retry.MayBegin(home_.NowMs())) && MayShare() &&
+  return is_pipelined && state_ == State::kQueued && !cancel.has_value() && !IsPaused() &&
+         !IsOvertaken() && (!retry.may_have_run() || retry.MayBegin(home_.NowMs())) && MayShare() &&
          host_.WhyRevoked(request).empty() && !MayBeSuperseded();
 }
 

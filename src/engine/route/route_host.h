@@ -60,6 +60,8 @@ class RouteHost {
   // ---- The clients, any of which may be gone.
   // The error if the request's user has lost a right that it needs; else empty.
   virtual std::string WhyRevoked(const PeerRequest& request) = 0;
+  // Whether CLIENT PAUSE concerns the request. Forwarding::EndPause follows.
+  virtual bool IsPaused(const Routed& routed) = 0;
   // Has the client told of changes of the keys that the request reads (engine/notify/tracking.h).
   virtual void TrackReads(const Routed& routed) = 0;
   // Gives a request what its scripts need on another core or node (Command::forward). Returns the
