@@ -21,7 +21,8 @@
 #include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/repair/repairer.h"
-#include "dispatch/internal_client.h"
+#include "dispatch/partition_askers.h"
+#include "dispatch/removed_node.h"
 #include "request/errors.h"
 
 namespace holdfast::commands {
@@ -56,9 +57,7 @@ bool HasLostMajority(Core& core, uint32_t partition) {
 class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
  public:
   explicit ReadyQuestion(std::shared_ptr<Deferred> deferred)
-      : deferred_(std::move(deferred)),
-        home_(deferred_->home()),
-        asker_(std::make_unique<engine::InternalClient>(&home_)) {}
+      : deferred_(std::move(deferred)), home_(deferred_->home()), askers_(&home_) {}
 
   // `lost`: the partitions that aren't among `led`.
   void Ask(const std::vector<uint32_t>& led, const std::vector<uint32_t>& lost) {
@@ -73,18 +72,19 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
     });
     for (const uint32_t p : led) {
       // Looks at no key, so that it waits for no write, which a full disk may hold up.
-      asker_->Call(
+      askers_.Of(p).Call(
           {"cluster", "wait", std::to_string(p), "0", "1"},
           [self = shared_from_this(), p](const resp::Reply& reply) { self->TakeEnd(p, reply); });
     }
     if (lost.empty()) return;
     std::vector<std::string> words = {"cluster", "hasleader"};
     for (const uint32_t p : lost) words.push_back(std::to_string(p));
-    asker_->Call(std::move(words),
-                 [self = shared_from_this(),
-                  fault = LacksLeader(home_.engine(), lost.front())](const resp::Reply& reply) {
-                   self->Take(reply.is_error() || reply.integer > 0 ? fault : "");
-                 });
+    engine::InternalClient& asker = askers_.Of(home_.engine().map().meta().id);
+    asker.Call(std::move(words),
+               [self = shared_from_this(),
+                fault = LacksLeader(home_.engine(), lost.front())](const resp::Reply& reply) {
+                 self->Take(reply.is_error() || reply.integer > 0 ? fault : "");
+               });
   }
 
  private:
@@ -139,7 +139,7 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
 
   std::shared_ptr<Deferred> deferred_;  // null once it is answered
   Core& home_;
-  const std::unique_ptr<engine::InternalClient> asker_;
+  engine::PartitionAskers askers_;
   size_t missing_ = 0;                 // questions without an answer
   std::map<uint32_t, uint64_t> ends_;  // of the leaders' logs, by partition
   std::string fault_;                  // the first error

@@ -5,6 +5,7 @@
 #include "base/fields.h"
 #include "base/log.h"
 #include "cluster/split/reshaper.h"
+#include "dispatch/partition_askers.h"
 #include "partition/txn/local_txn.h"
 
 namespace holdfast::cluster {
@@ -232,13 +233,16 @@ void Reshaper::BeginRound() {
   const engine::Command& wait =
       *engine_->commands().FindSubcommand(*engine_->commands().Find("cluster"), "wait");
   round->missing = all.size();
+  const auto askers = std::make_shared<engine::PartitionAskers>(core_);
   for (const uint32_t id : all) {
-    asker_.CallOn(id, wait, {"CLUSTER", "WAIT", std::to_string(id), "0", "1"},
-                  [this, round, id](const resp::Reply& reply) {
-                    if (reply.elements.size() != 2) return;
-                    round->indexes[id] = static_cast<uint64_t>(reply.elements[1].integer);
-                    if (--round->missing == 0) AwaitStores(round);
-                  });
+    askers->Of(id).CallOn(id, wait, {"CLUSTER", "WAIT", std::to_string(id), "0", "1"},
+                          [this, round, askers, id](const resp::Reply& reply) {
+                            core_->RunAfter(0,
+                                            [askers] {});  // they mustn't end inside their own call
+                            if (reply.elements.size() != 2) return;
+                            round->indexes[id] = static_cast<uint64_t>(reply.elements[1].integer);
+                            if (--round->missing == 0) AwaitStores(round);
+                          });
   }
 }
 
