@@ -148,6 +148,8 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
 void ClusterReady(SessionContext& ctx) {
   const bool needs_all = ctx.args.size() == 3 && EqualsIgnoreCase(ctx.args[2], "ALL");
   if (ctx.args.size() > 2 && !needs_all) return ctx.Error(engine::kSyntaxError);
+  // The nodes that a recovery has left behind may still answer each other.
+  if (ctx.core.redirect_after_removal) return ctx.Error(engine::kNodeRemoved);
   const engine::Engine& engine = ctx.core.engine();
   std::vector<uint32_t> led;
   std::vector<uint32_t> lost;

@@ -11,7 +11,8 @@
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "base/numbers.h"
-#include "dispatch/internal_client.h"
+#include "dispatch/partition_askers.h"
+#include "dispatch/removed_node.h"
 #include "partition/partition.h"
 #include "redis/replica_feed.h"
 
@@ -294,6 +295,7 @@ void ReplyFollows(const data::SourceRecord& source, resp::Writer& reply) {
 
 // The same as INFO replication shows.
 void Role(SessionContext& ctx) {
+  if (ctx.core.redirect_after_removal) return ctx.Error(engine::kNodeRemoved);
   GatherReply<CoreReport>(
       ctx, [](Core& core) { return ReadCore(core, false); },
       [&home = ctx.core](std::vector<CoreReport>& cores, resp::Writer& reply) {

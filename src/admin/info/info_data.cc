@@ -207,10 +207,17 @@ void AddSource(const data::SourceRecord& source, int64_t now_ms, std::string* ou
   Add(out, "replica_announced:1");
 }
 
-// A master, since every node takes every command, unless all follow a Redis.
+// A master, since every node takes every command, unless all follow a Redis. Load balancers
+// look for that word, so a removed node is a replica without a master.
 InfoValue Role(const InfoContext& info) {
   Lines lines;
-  if (info.report.source.has_value()) {
+  if (info.core.redirect_after_removal) {
+    data::SourceRecord none;
+    none.host = "?";
+    none.heard_ms = info.core.clock().WallMs();
+    none.fault = "this node was removed from the cluster";
+    AddSource(none, none.heard_ms, &lines.text);
+  } else if (info.report.source.has_value()) {
     AddSource(*info.report.source, info.core.clock().WallMs(), &lines.text);
   } else {
     Add(&lines.text, "role:master");
