@@ -254,6 +254,11 @@ bool ReadsPast(const Client& client, const Command& command, Args args) {
   return command.reads_past != nullptr && command.reads_past(client, args);
 }
 
+bool CountsCopies(const Command& command) {
+  return command.has(kBlocking) && command.parent.empty() &&
+         (command.name == "wait" || command.name == "waitaof");
+}
+
 // Whether the request becomes an operation that can queue behind a series, or a part of one.
 bool MayJoinSeries(const Client& client, const Command& command) {
   if (command.name == "exec") {
@@ -270,12 +275,12 @@ void NoticeEndOfSeries(Client* client) {
   if (pipeline == nullptr || pipeline->operations.back()->LetsFollow()) client->series_bytes = 0;
 }
 
-// Whether the request reads a history here, or runs a script that may come to keys of any partition
-// (LongRuns::ReachAll), and would overtake what the client has sent to other cores before. So would
-// any request for the child of a partition.
+// Whether the request reads a history here, counts copies, or runs a script that may come to keys
+// of any partition (LongRuns::ReachAll), and would overtake what the client has sent to other cores
+// before. So would any request for the child of a partition.
 bool MustWaitForOthers(const Client& client, const Command& command, Args args) {
   if (client.replies.pending_requests() == 0) return false;
-  if (!client.in_multi && ReadsPast(client, command, args)) return true;
+  if (!client.in_multi && (ReadsPast(client, command, args) || CountsCopies(command))) return true;
   const Engine& engine = client.core->engine();
   if (client.map_epoch != engine.map().epoch()) return true;
   if (client.series_bytes != 0) return !MayJoinSeries(client, command);

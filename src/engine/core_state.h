@@ -194,6 +194,7 @@ class CoreState : public PartitionHost {
   void NoteBusy(uint32_t partition, std::string_view why) final;
 
   // ---- PartitionHost: calls that need the Core; see engine/core_state_calls.cc.
+  std::span<const raft::NodeId> standbys() const final;
   void Deliver(const ReplyAddress& address, std::string bytes) final;
   void WakeClient(uint64_t client) final;
   void NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) final;

@@ -17,6 +17,8 @@ const PubSub& CoreState::pubsub() const { return owner_->pubsub(); }
 
 bool CoreState::paused() const { return owner_->pause().until_ms != 0; }
 
+std::span<const raft::NodeId> CoreState::standbys() const { return owner_->snapshots().standbys(); }
+
 void CoreState::WakeAt(int64_t at_ms) {
   if (!locked_by_other()) return owner_->ArmTick(at_ms);
   // Not a message each time: any write may ask for it.

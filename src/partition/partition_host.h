@@ -104,6 +104,8 @@ class PartitionHost {
   virtual std::string_view WhyNoNewRecords() const { return {}; }
   // Whether every member speaks this protocol version (base/protocol.h).
   virtual bool AllRead(uint16_t) const { return true; }
+  // The nodes in standby zones.
+  virtual std::span<const raft::NodeId> standbys() const { return {}; }
   // The error for a client that names this database; empty: there is one.
   std::string_view WhyNoDatabase(int64_t db) const {
     if (db < 0 || db >= config().databases) return "ERR DB index is out of range";

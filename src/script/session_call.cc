@@ -1,5 +1,7 @@
 #include "script/session_call.h"
 
+#include <algorithm>
+
 #include "base/numbers.h"
 #include "config/config.h"
 #include "dispatch/gather.h"
@@ -7,10 +9,20 @@
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
+#include "partition/wait/counted_copies.h"
 #include "request/errors.h"
 
 namespace holdfast::script {
 namespace {
+
+// A script can't wait, but its reply does: until all entries so far are at a majority.
+uint64_t CopiesAtReply(engine::ExecContext& context) {
+  engine::Partition& partition = context.partition();
+  context.DependsOnAll();
+  const size_t voters = partition.replica()->group().membership().voters.size();
+  return std::max<uint64_t>(partition.waits().CopiesOf(context.LastIndex()),
+                            engine::CountedVoters(*partition.host(), voters / 2));
+}
 
 class ScriptClient final : public engine::Client {
  public:
@@ -85,8 +97,7 @@ void ReplyCopiesToScript(engine::ExecContext& context, const engine::Command& co
     return writer.Error("ERR timeout is not an integer or out of range");
   }
   if (timeout_ms < 0) return writer.Error("ERR timeout is negative");
-  const auto copies =
-      static_cast<int64_t>(context.partition().waits().CopiesOf(context.LastIndex()));
+  const auto copies = static_cast<int64_t>(CopiesAtReply(context));
   if (!of_log) return writer.Integer(copies);
   const bool on_disk = context.config().durability == engine::Durability::kFsync;
   writer.Array(2);

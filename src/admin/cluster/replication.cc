@@ -10,10 +10,13 @@
 #include "admin/info/info_report.h"
 #include "admin/rows.h"
 #include "admin/services.h"
+#include "base/check.h"
 #include "base/numbers.h"
+#include "cluster/cluster.h"
 #include "dispatch/partition_askers.h"
 #include "dispatch/removed_node.h"
 #include "partition/partition.h"
+#include "partition/wait/counted_copies.h"
 #include "redis/replica_feed.h"
 
 namespace holdfast::commands {
@@ -67,10 +70,22 @@ void CountRedisCopies(Core& home, RedisCopies* copies, absl::AnyInvocable<void(i
   });
 }
 
-// Asks the leaders of all partitions, one after the other, until each of them knows of enough
-// copies or time is up; `done` gets the smallest number that one of them knew of. With `of_redis`,
+// The other nodes that have an entry of the partition once it is committed.
+int64_t CopiesOfCommit(Core& core, uint32_t partition) {
+  if (!core.engine().in_cluster()) return 0;
+  const cluster::View& view = ServicesOf(core).cluster->view(core);
+  return static_cast<int64_t>(
+      engine::CountedVoters(core, view.RecordOf(partition).voters.size() / 2));
+}
+
+// Asks the leaders of all partitions at once, in rounds, until each of them knows of enough copies
+// or time is up; `done` gets the smallest number that one of them knew of. With `of_redis`,
 // replicas that are a Redis make up for nodes that are lacking. Ends early, and without calling
 // `done`, when the client is gone.
+//
+// Each leader counts the copies of the entry at which its log ended when it was first asked. That
+// entry may be another client's, and not committed yet. So however short the timeout is, the last
+// round waits for the commit, or else an acknowledged write would seem to have no copy.
 class CopiesQuestion final : public engine::ClientWait,
                              public std::enable_shared_from_this<CopiesQuestion> {
  public:
@@ -83,35 +98,38 @@ class CopiesQuestion final : public engine::ClientWait,
         of_redis_(of_redis),
         deadline_ms_(timeout_ms == 0 ? 0 : NowMs() + timeout_ms),
         done_(std::move(done)),
-        asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {
+        askers_(&deferred_->home()) {
     slot = deferred_->slot();
     is_brief = true;
-    asker_->counts_as_blocked = false;
   }
   ~CopiesQuestion() {
     engine::Client* const client = deferred_->client();
     if (client != nullptr && client->wait() == this) client->LeaveWait();
   }
 
-  void Ask() {
+  // Begins a round with the partitions that lack copies. `anew`: with all that may have more.
+  void Ask(bool anew = false) {
     const engine::SlotMap& map = Home().engine().map();
-    if (std::exchange(map_epoch_, map.epoch()) != map.epoch()) {
-      position_ = index_ = 0;
-      redis_.ends.clear();
+    if (counts_.empty() || map_epoch_ != map.epoch()) {
+      map_epoch_ = map.epoch();
+      counts_.clear();
+      redis_ = {};
+      for (const uint32_t id : map.partition_ids()) counts_[id];
     }
+    is_last_round_ = IsOver();
+    has_failed_ = false;
+    const int64_t wanted = is_last_round_ ? 0 : WantedOfNodes();
     // Asks in slices of time, so as to notice when the client is gone.
     int64_t slice_ms = kSliceMs;
-    if (deadline_ms_ != 0) slice_ms = std::clamp<int64_t>(deadline_ms_ - NowMs(), 1, kSliceMs);
-    const uint32_t partition = map.partitions()[position_].id;
-    std::vector<std::string> words = {"cluster", "wait", std::to_string(partition),
-                                      std::to_string(WantedOfNodes()), std::to_string(slice_ms)};
-    if (index_ > 0) words.push_back(std::to_string(index_));
-    asker_->Call(words, [self = shared_from_this(), partition](const resp::Reply& reply) {
-      self->Take(partition, reply);
-      // Later, since the client that has brought the reply may go away with this object; a moment
-      // later when the partition has no leader.
-      self->Home().RunAfter(reply.is_error() ? kPauseMs : 0, [self] { self->Next(); });
-    });
+    if (deadline_ms_ != 0 && !is_last_round_) {
+      slice_ms = std::clamp<int64_t>(deadline_ms_ - NowMs(), 1, kSliceMs);
+    }
+    missing_ = 1;  // the round doesn't end before all are asked
+    for (const auto& [partition, count] : counts_) {
+      const int64_t copies = std::max(wanted, CopiesOfCommit(Home(), partition));
+      if (anew || !count.Has(copies)) AskLeader(partition, copies, slice_ms);
+    }
+    NoteAnswer();
   }
 
   // At a shutdown it gets one more slice, in which copies that are on their way arrive.
@@ -132,6 +150,16 @@ class CopiesQuestion final : public engine::ClientWait,
   static constexpr int64_t kSliceMs = 500;
   static constexpr uint64_t kPauseMs = 20;
 
+  // What the leaders of one partition have answered.
+  struct Count {
+    int64_t copies = 0;  // the most that one of them knew of
+    uint64_t index = 0;  // the entry whose copies are counted; 0: not known yet
+    // The leader and term that this node knew of when it asked for `index`.
+    std::pair<raft::NodeId, uint64_t> leadership;
+
+    bool Has(int64_t wanted) const { return index != 0 && copies >= wanted; }
+  };
+
   Core& Home() const { return deferred_->home(); }
   int64_t NowMs() const { return Home().clock().MonotonicMs(); }
   int64_t WantedOfNodes() const {
@@ -145,29 +173,65 @@ class CopiesQuestion final : public engine::ClientWait,
 
   bool GoesOn() const { return !has_ended_ && deferred_->client() != nullptr; }
 
-  void Take(uint32_t partition, const resp::Reply& reply) {
-    // After an error no copy is known.
-    copies_ = 0;
-    if (reply.elements.size() != 2) return;
-    copies_ = reply.elements[0].integer;
-    index_ = static_cast<uint64_t>(reply.elements[1].integer);
-    redis_.ends.emplace(partition, index_);
+  void AskLeader(uint32_t partition, int64_t copies, int64_t slice_ms) {
+    Count& count = counts_.at(partition);
+    const engine::PartitionStanding& standing = *Home().engine().map().Get(partition).standing;
+    const std::pair<raft::NodeId, uint64_t> leadership(standing.leader(), standing.term());
+    // The next leader's log may be shorter, and stay so.
+    if (std::exchange(count.leadership, leadership) != leadership && count.index != 0) {
+      count.index = 0;
+      redis_ = {};
+    }
+    std::vector<std::string> words = {"cluster", "wait", std::to_string(partition),
+                                      std::to_string(copies), std::to_string(slice_ms)};
+    if (count.index > 0) words.push_back(std::to_string(count.index));
+    ++missing_;
+    askers_.Of(partition).Call(std::move(words),
+                               [self = shared_from_this(), partition](const resp::Reply& reply) {
+                                 self->Take(partition, reply);
+                               });
   }
 
-  void Next() {
+  void Take(uint32_t partition, const resp::Reply& reply) {
+    if (reply.elements.size() == 2) {
+      Count& count = counts_.at(partition);
+      count.copies = std::max(count.copies, reply.elements[0].integer);
+      count.index = static_cast<uint64_t>(reply.elements[1].integer);
+    } else {
+      has_failed_ = true;
+    }
+    NoteAnswer();
+  }
+
+  void NoteAnswer() {
+    CHECK(missing_ > 0);
+    if (--missing_ > 0) return;
+    // Later, since the client that has brought the reply may go away with this object; a moment
+    // later when a partition has no leader.
+    Home().RunAfter(has_failed_ ? kPauseMs : 0, [self = shared_from_this()] { self->EndRound(); });
+  }
+
+  void EndRound() {
     if (!GoesOn()) return;
-    const bool over = IsOver();
-    const bool lacks = copies_ < WantedOfNodes() || (of_redis_ && index_ == 0);
-    const engine::SlotMap& map = Home().engine().map();
-    if ((lacks && !over) || map_epoch_ != map.epoch()) return Ask();
-    least_ = std::min(least_, copies_);
-    // Each partition without a leader would take its time, and the answer can't get smaller.
-    const bool is_known = over && least_ == 0 && (!of_redis_ || index_ == 0);
-    index_ = 0;
-    if (is_known) return Finish(0);
-    if (++position_ < map.partitions().size()) return Ask();
-    if (!of_redis_ || redis_.ends.size() < map.partitions().size()) return Finish(least_);
-    least_ >= wanted_ ? Finish(least_) : AddRedisCopies(NowMs());
+    if (map_epoch_ != Home().engine().map().epoch()) return Ask();
+    const bool is_over = IsOver();
+    const int64_t wanted = WantedOfNodes();
+    bool lacks_wanted = false;
+    bool lacks_commit = false;
+    least_ = INT64_MAX;
+    for (const auto& [partition, count] : counts_) {
+      lacks_wanted |= count.copies < wanted || (of_redis_ && count.index == 0);
+      lacks_commit |= !count.Has(CopiesOfCommit(Home(), partition));
+      least_ = std::min(least_, count.copies);
+      if (count.index != 0) redis_.ends.emplace(partition, count.index);
+    }
+    if (lacks_wanted && !is_over) return Ask();
+    // A partition without a leader would take its time once more.
+    if (lacks_commit && is_over && !is_last_round_ && !has_failed_) return Ask();
+    if (!of_redis_ || least_ >= wanted_ || redis_.ends.size() < counts_.size()) {
+      return Finish(least_);
+    }
+    AddRedisCopies(NowMs());
   }
 
   void AddRedisCopies(int64_t since_ms) {
@@ -176,11 +240,7 @@ class CopiesQuestion final : public engine::ClientWait,
       const int64_t copies = self->least_ + holding;
       if (copies >= self->wanted_ || self->IsOver()) return self->Finish(copies);
       const int64_t waited_ms = self->NowMs() - since_ms;
-      if (waited_ms >= kSliceMs) {  // nodes may have come back
-        self->position_ = 0;
-        self->least_ = INT64_MAX;
-        return self->Ask();
-      }
+      if (waited_ms >= kSliceMs) return self->Ask(/*anew=*/true);  // nodes may have come back
       const uint64_t pause_ms = std::min(1 + static_cast<uint64_t>(waited_ms) / 4, kPauseMs);
       self->Home().RunAfter(pause_ms, [self, since_ms] { self->AddRedisCopies(since_ms); });
     });
@@ -196,12 +256,13 @@ class CopiesQuestion final : public engine::ClientWait,
   const bool of_redis_;
   int64_t deadline_ms_;
   const Done done_;
-  const std::unique_ptr<engine::InternalClient> asker_;
+  engine::PartitionAskers askers_;
   uint32_t map_epoch_ = 0;
-  size_t position_ = 0;  // of the partition that is asked, in the map
-  uint64_t index_ = 0;   // the entry whose copies are counted; 0: not known yet
-  int64_t copies_ = 0;
-  int64_t least_ = INT64_MAX;
+  std::map<uint32_t, Count> counts_;  // by partition of that map
+  size_t missing_ = 0;                // answers of the present round
+  bool has_failed_ = false;           // one of its answers was an error
+  bool is_last_round_ = false;        // it began when the time was up
+  int64_t least_ = 0;                 // of counts_, as of the last round
   RedisCopies redis_;
   bool has_ended_ = false;
 };
@@ -214,7 +275,7 @@ void AskForCopies(SessionContext& ctx, int64_t wanted, bool of_redis, int64_t ti
     answer(0, ctx.reply);
     return;
   }
-  // Inside of MULTI nothing waits: it tells how many there are.
+  // Inside MULTI it waits only for commits, and tells how many copies there are then.
   if (ctx.in_transaction) wanted = 0;
   std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
   const auto question = std::make_shared<CopiesQuestion>(

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "cluster/cluster.h"
 #include "cluster/topology.h"
+#include "partition/wait/counted_copies.h"
 #include "redis/replica_feed.h"
 
 namespace holdfast::commands {
@@ -298,17 +299,19 @@ size_t CopiesWithinReach(Core& core) {
   const engine::Engine& engine = core.engine();
   if (!engine.in_cluster()) return 0;
   const cluster::View& view = ServicesOf(engine).cluster->view(core);
-  const auto is_there = [&](raft::NodeId id) {
-    return id == engine.identity().node_id || core.Reaches(id);
-  };
-  ptrdiff_t least = std::ssize(view.nodes);
+  size_t least = std::max<size_t>(view.nodes.size(), 1) - 1;
   for (const uint32_t id : engine.map().partition_ids()) {
     const cluster::PartitionRecord& members = view.RecordOf(id);
     if (members.voters.empty()) continue;  // a child, whose leader hasn't reported yet
-    least = std::min(least, std::ranges::count_if(members.voters, is_there) +
-                                std::ranges::count_if(members.ready, is_there));
+    // The first member that is there stands for the leader.
+    bool has_leader = false;
+    const auto is_copy = [&](raft::NodeId member) {
+      const bool is_there = member == engine.identity().node_id || core.Reaches(member);
+      return is_there && std::exchange(has_leader, true);
+    };
+    least = std::min(least, engine::CountCopies(core, members.voters, members.ready, is_copy));
   }
-  return static_cast<size_t>(std::max<ptrdiff_t>(least - 1, 0));  // without the leader
+  return least;
 }
 
 std::vector<ReplicaReport> NamedReplicas(Core& core, const CoreReport& report) {

@@ -41,6 +41,7 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   void Send(Partition* partition, raft::NodeId peer);
   // The nodes to which standby-snapshot-rate applies.
   void SetStandbys(std::vector<raft::NodeId> nodes) { standbys_ = std::move(nodes); }
+  const std::vector<raft::NodeId>& standbys() const { return standbys_; }
   // A child has got its store.
   void SendPutOff(Partition* partition);
   // Items and acknowledgements from other nodes, for partitions of this core.

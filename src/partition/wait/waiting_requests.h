@@ -59,8 +59,8 @@ class WaitingRequests {
   void ServeBehind(const ReplyAddress& address, InLine in_line);
   // Answers those that have the copies that they wait for, or whose time is up at `now_ms`.
   void ServeCopyWaits(int64_t now_ms);
-  // Other members that hold entry `index` and all before it on disk, as far as is known here.
-  // REQUIRES: the partition leads.
+  // Other members that hold entry `index` and all before it on disk, as far as is known here;
+  // see counted_copies.h. REQUIRES: the partition leads.
   uint64_t CopiesOf(uint64_t index) const;
   // When a request that waits for keys, or for copies, wants a Tick: monotonic ms; 0 = none does.
   int64_t NextForBlockedMs() const;

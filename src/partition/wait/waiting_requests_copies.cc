@@ -6,19 +6,18 @@
 
 #include "base/check.h"
 #include "partition/partition.h"
+#include "partition/wait/counted_copies.h"
 
 namespace holdfast::engine {
 
 uint64_t WaitingRequests::CopiesOf(uint64_t index) const {
   const raft::Group& group = partition_->replica()->group();
-  const auto latches = [&group, index](raft::NodeId id) {
+  const auto has_entry = [&group, index](raft::NodeId id) {
     const std::optional<raft::PeerStatus> status = group.StatusOf(id);
     return status.has_value() && status->match >= index;
   };
   const raft::Membership& members = group.membership();
-  return static_cast<uint64_t>(
-      std::count_if(members.voters.begin(), members.voters.end(), latches) +
-      std::count_if(members.learners.begin(), members.learners.end(), latches));
+  return CountCopies(*host_, members.voters, members.learners, has_entry);
 }
 
 void WaitingRequests::ServeCopyWaits(int64_t now_ms) {
