@@ -212,6 +212,45 @@ void Scan(Client* client, const Command& command, Args args) {
 
 }  // namespace
 
+bool ReadFromCopies(Client* client, const Command& command, Args args) {
+  Core* const home = client->core;
+  const int64_t begin_ns = home->clock().MonotonicNs();
+  Spread spread;
+  spread.command = &command;
+  spread.protocol = client->protocol;
+  spread.slot = 0;
+  SplitByKey(home->engine(), args, client->key_positions, &spread);
+  std::vector<uint32_t> cores;
+  for (const Part& part : spread.parts)
+    cores.push_back(home->engine().map().Get(part.partition).core);
+  std::vector<uint32_t> locked = cores;
+  std::ranges::sort(locked);
+  locked.erase(std::unique(locked.begin(), locked.end()), locked.end());
+  if (Tracking::Remembers(*client)) home->tracking().Remember(client, command, args);
+  home->LockCores(locked);
+  std::vector<Partition*> copies;
+  for (size_t i = 0; i < cores.size(); ++i) {
+    // The map may have changed while this thread waited for the locks.
+    if (!home->engine().map().Serves(spread.parts[i].partition)) return false;
+    copies.push_back(home->engine().core(cores[i]).FindPartition(spread.parts[i].partition));
+  }
+  if (!CopyProgress::ShowWholeTransactions(copies)) return false;
+  Caller caller;
+  caller.protocol = client->protocol;
+  caller.no_touch = client->no_touch;
+  for (size_t i = 0; i < copies.size(); ++i) {
+    const Request part{&command, spread.parts[i].args.args(), client->db};
+    if (!copies[i]->reads().ReadPart(part, caller, &spread.replies.emplace_back())) return false;
+  }
+  const std::string reply = MergeParts(spread);
+  client->replies.Begin(nullptr)->append(reply);
+  FinishReply(client);
+  ++home->stats()->follower_reads;
+  home->CommandDone({&command, args, client->db}, CallerOf(*client),
+                    home->clock().MonotonicNs() - begin_ns, reply);
+  return true;
+}
+
 void AskEachPartition(Client* client, const Command& command, Args args, OnParts then) {
   SendParts(client, HoldForParts(client, command, args, std::move(then)));
 }

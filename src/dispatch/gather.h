@@ -23,6 +23,11 @@ namespace holdfast::engine {
 // those of FindDestination.
 void RunOnManyPartitions(Client* client, const Command& command, Args args);
 
+// Answers a read such as MGET from this node's copies of its partitions, at one moment and however
+// old they are. False, and nothing is answered, if a leader is needed. REQUIRES: the command's
+// route is kMultiPartition; Client::key_positions are those of FindDestination.
+[[nodiscard]] bool ReadFromCopies(Client* client, const Command& command, Args args);
+
 // Runs the command on each partition by itself. `then` gets their replies, unless the client is
 // gone. The client's next request waits until it has returned.
 using OnParts =

@@ -36,6 +36,16 @@ bool ReadsAsFollower(const Client& client, const Command& command, uint32_t part
          client.replies.open_slots() == client.follower_slots.size();
 }
 
+// The same for a read of keys in several partitions. Only `reads: local` allows that: the copies
+// have no common moment at which all of them are up to date.
+bool MayReadFromCopies(const Client& client, const Command& command, const Destination& where) {
+  const Engine& engine = client.core->engine();
+  const auto follows = [&engine](uint32_t id) { return !engine.Leads(id) && engine.HasCopy(id); };
+  return client.core->config().reads == Reads::kLocal && command.route == Route::kMultiPartition &&
+         IsKeyRead(command) && client.once == nullptr && client.replies.open_slots() == 0 &&
+         std::ranges::all_of(where.of_keys, follows);
+}
+
 void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t number) {
   Core* core = client->core;
   if (Tracking::Remembers(*client)) core->tracking().Remember(client, command, args);
@@ -292,6 +302,10 @@ void RunOnNamedPartition(Client* client, const Command& command, Args args) {
 }  // namespace
 
 void RunData(Client* client, const Command& command, Args args, const Destination& where) {
+  if (where.of_keys.size() > 1 && MayReadFromCopies(*client, command, where) &&
+      ReadFromCopies(client, command, args)) {
+    return;
+  }
   const SlotMap& map = client->core->engine().map();
   if (command.route == Route::kMeta || command.route == Route::kPartition) {
     return RunOnNamedPartition(client, command, args);

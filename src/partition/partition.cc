@@ -526,17 +526,22 @@ void Partition::NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t 
   }
 }
 
-bool Partition::AnswerNow(BlockedRequest* request) {
-  if (const Request asked = request->request(); IsLatched({&asked, 1})) return false;
-  const int64_t begin_ns = host_->clock().MonotonicNs();
-  std::string reply;
-  resp::Writer writer(&reply, request->caller.protocol);
-  ExecContext context(this, request->request(), request->caller, &writer, begin_ns);
+bool Partition::ReadNow(const Request& request, const Caller& caller, int64_t begin_ns,
+                        std::string* out) {
+  if (IsLatched({&request, 1})) return false;
+  resp::Writer writer(out, caller.protocol);
+  ExecContext context(this, request, caller, &writer, begin_ns);
   // The leader lets others run beside a long one. Where reads need no leader there may be none.
   context.may_postpone_ = host_->config().reads != Reads::kLocal;
   context.RunHandler();
   CHECK(!context.blocked() && !context.emitted());
-  if (context.needs_leader() || context.postponed_ || !context.wanted().empty()) return false;
+  return !context.needs_leader() && !context.postponed_ && context.wanted().empty();
+}
+
+bool Partition::AnswerNow(BlockedRequest* request) {
+  const int64_t begin_ns = host_->clock().MonotonicNs();
+  std::string reply;
+  if (!ReadNow(request->request(), request->caller, begin_ns, &reply)) return false;
   Account(request->request(), request->caller, host_->clock().MonotonicNs() - begin_ns, reply);
   host_->Deliver(request->address, std::move(reply));
   return true;

@@ -387,6 +387,8 @@ class Partition : public replica::StateMachine {
   // Runs a request that has waited and delivers its reply; false when only a leader can do it.
   // REQUIRES: it neither waits again nor changes anything.
   bool AnswerNow(BlockedRequest* request);
+  // The same, but the reply is appended to `out`, and the command isn't counted.
+  bool ReadNow(const Request& request, const Caller& caller, int64_t begin_ns, std::string* out);
   // A request uses the object at this monotonic time; see partition/memory/key_use.h.
   void NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t now_ns);
   // A command is over: counts it here and on the core.

@@ -53,11 +53,20 @@ void ReadRounds::ServeFollowerReads() {
   }
 }
 
-void ReadRounds::ServeAsFollower(BlockedRequest request) {
+bool ReadRounds::CopyServes(uint32_t db) const {
   // Whether the copy of a Redis is whole is asked where all requests are admitted.
   const data::Keyspace& keyspace = partition_->keyspace();
-  if (partition_->has_copy() && !partition_->is_sealed() && !keyspace.has_source() &&
-      !keyspace.map().IsInMemory(request.db) && partition_->AnswerNow(&request)) {
+  return partition_->has_copy() && !partition_->is_sealed() && !keyspace.has_source() &&
+         !keyspace.map().IsInMemory(db);
+}
+
+bool ReadRounds::ReadPart(const Request& request, const Caller& caller, std::string* out) {
+  return partition_->follows() && !partition_->replica()->frozen() && CopyServes(request.db) &&
+         partition_->ReadNow(request, caller, host_->clock().MonotonicNs(), out);
+}
+
+void ReadRounds::ServeAsFollower(BlockedRequest request) {
+  if (CopyServes(request.db) && partition_->AnswerNow(&request)) {
     ++host_->stats()->follower_reads;
     return;
   }
@@ -108,6 +117,7 @@ void ReadRounds::Tick(int64_t now_ms) {
     read.then ? read.then() : host_->Requeue(partition_, std::move(read.request));
   }
   if (std::exchange(round_refused_, false)) UseRound();
+  progress_.Tick(now_ms);
 }
 
 }  // namespace holdfast::engine

@@ -11,7 +11,9 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
+#include <string>
 
+#include "partition/reply/copy_progress.h"
 #include "partition/reply/follower_reads.h"
 #include "partition/wait/blocking.h"
 #include "raft/types.h"
@@ -24,7 +26,7 @@ class PartitionHost;
 class ReadRounds {
  public:
   ReadRounds(Partition* partition, PartitionHost* host, uint64_t first_round)
-      : partition_(partition), host_(host), open_round_(first_round) {}
+      : partition_(partition), host_(host), open_round_(first_round), progress_(partition) {}
 
   // The round that this turn's reads wait for, and the last one that is confirmed.
   uint64_t open_round() const { return open_round_; }
@@ -48,6 +50,10 @@ class ReadRounds {
   // request goes back by PartitionHost::GiveBack. With `confirm` it is as linearizable as a
   // leader's; without, it may be behind by any time.
   void ReadAsFollower(BlockedRequest request, bool confirm);
+  // Appends what the copy answers now to one part of a read over several partitions. False: only
+  // the leader can answer.
+  [[nodiscard]] bool ReadPart(const Request& request, const Caller& caller, std::string* out);
+  const CopyProgress& progress() const { return progress_; }
   // Calls `then` when the partition's listeners have heard everything that the group had committed
   // before the call, or when this node can't find that out. May be at once. REQUIRES: `then`
   // doesn't call the partition.
@@ -57,6 +63,7 @@ class ReadRounds {
   void GiveReadsBack();
 
  private:
+  bool CopyServes(uint32_t db) const;
   void ServeAsFollower(BlockedRequest request);
 
   Partition* const partition_;
@@ -67,6 +74,7 @@ class ReadRounds {
   bool round_used_ = false;
   bool round_refused_ = false;  // it came to nothing: Tick begins another one
   FollowerReads follower_reads_;
+  CopyProgress progress_;
 };
 
 }  // namespace holdfast::engine
