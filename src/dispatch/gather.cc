@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 
 #include "base/check.h"
 #include "base/numbers.h"
@@ -163,14 +164,21 @@ std::shared_ptr<Spread> HoldForParts(Client* client, const Command& command, Arg
   return spread;
 }
 
-// A SCAN that asks one partition after the other.
+// A SCAN that takes the pages of one partition after the other. Where partitions are small, it asks
+// for several pages at once, since each may take a round trip.
 struct ScanWalk {
   const Command* command;
   uint32_t db;
   uint64_t client;
   uint64_t slot;
-  std::vector<std::string> args;
+  std::vector<std::string> args;  // with the cursor of the page that is next
   ScanPages pages;
+  // The pages that were asked for and not taken, by cursor. Nullopt: it is on its way.
+  std::map<std::string, std::optional<PeerReply>> asked = {};
+  size_t whole_partitions = 0;  // those that fitted into one page
+  bool is_answered = false;
+
+  std::string& cursor() { return args[CursorAt(*command)]; }
 };
 
 uint32_t PartitionOfCursor(const Engine& engine, std::string_view text) {
@@ -181,33 +189,75 @@ uint32_t PartitionOfCursor(const Engine& engine, std::string_view text) {
   return engine.map().OfSlot(is_number && slot < kSlots ? slot : 0).id;
 }
 
-void ScanNext(const Client& client, const std::shared_ptr<ScanWalk>& walk) {
+std::string FirstCursorOf(const SlotMap::Row& row) {
+  return std::to_string(data::ClientCursor(data::Table::SlotCursor(row.slots.first)));
+}
+
+// The cursors of the pages to ask for now: the next one, and the first pages of as many further
+// partitions as COUNT will probably need.
+std::vector<std::string> CursorsToAsk(const Engine& engine, ScanWalk* walk) {
+  std::vector<std::string> cursors = {walk->cursor()};
+  const SlotMap::Row& next = engine.map().Get(PartitionOfCursor(engine, walk->cursor()));
+  if (walk->whole_partitions == 0 || walk->cursor() != FirstCursorOf(next)) return cursors;
+  const uint64_t names_each = walk->pages.count() / walk->whole_partitions;
+  uint64_t further = names_each == 0 ? kSlots : walk->pages.missing() / names_each;
+  for (const SlotMap::Row& row : engine.map().partitions()) {
+    if (row.slots.first <= next.slots.first || further == 0) continue;
+    --further;
+    if (!engine.Leads(row.id)) cursors.push_back(FirstCursorOf(row));
+  }
+  return cursors;
+}
+
+void ScanNext(Client* client, const std::shared_ptr<ScanWalk>& walk);
+
+void AskForPages(const Client& client, const std::shared_ptr<ScanWalk>& walk) {
   Core* const home = client.core;
-  std::string* const cursor = &walk->args[CursorAt(*walk->command)];
-  const uint32_t number = PartitionOfCursor(home->engine(), *cursor);
-  const std::vector<std::string_view> args(walk->args.begin(), walk->args.end());
-  const auto operation =
-      NewOperation(client, number, {walk->command, walk->db, OwnedArgs(args)}, 0);
-  operation->answer = [home, walk, cursor, number](PeerReply reply) {
-    Client* const owner = home->FindClient(walk->client);
-    if (owner == nullptr) return;
-    if (reply.error == kReshaped) return ScanNext(*owner, walk);
-    if (walk->pages.Add(reply.TakeBytes())) {
-      *cursor = std::to_string(walk->pages.cursor());
-      if (PartitionOfCursor(home->engine(), *cursor) != number) return ScanNext(*owner, walk);
-    }
-    owner->ReplyArrived(walk->slot, walk->pages.TakeReply());
-  };
-  operation->Start();
+  std::vector<std::shared_ptr<Operation>> operations;
+  for (const std::string& cursor : CursorsToAsk(home->engine(), walk.get())) {
+    if (!walk->asked.try_emplace(cursor).second) continue;
+    std::vector<std::string_view> args(walk->args.begin(), walk->args.end());
+    args[CursorAt(*walk->command)] = cursor;
+    operations.push_back(NewOperation(client, PartitionOfCursor(home->engine(), cursor),
+                                      {walk->command, walk->db, OwnedArgs(args)}, 0));
+    operations.back()->answer = [home, walk, cursor](PeerReply reply) {
+      Client* const owner = home->FindClient(walk->client);
+      if (owner == nullptr || walk->is_answered) return;
+      walk->asked[cursor] = std::move(reply);
+      ScanNext(owner, walk);
+    };
+  }
+  // An answer may come at once.
+  for (const auto& operation : operations) operation->Start();
+}
+
+// Takes the pages that are here, in their order, until the reply is complete or one is missing.
+void ScanNext(Client* client, const std::shared_ptr<ScanWalk>& walk) {
+  const Engine& engine = client->core->engine();
+  while (!walk->is_answered) {
+    const auto page = walk->asked.find(walk->cursor());
+    if (page == walk->asked.end()) return AskForPages(*client, walk);
+    if (!page->second.has_value()) return;
+    PeerReply reply = std::move(*page->second);
+    walk->asked.erase(page);
+    if (reply.error == kReshaped) continue;
+    const SlotMap::Row& row = engine.map().Get(PartitionOfCursor(engine, walk->cursor()));
+    const bool is_first_page = walk->cursor() == "0" || walk->cursor() == FirstCursorOf(row);
+    const bool wants_more = walk->pages.Add(reply.TakeBytes());
+    walk->cursor() = std::to_string(walk->pages.cursor());
+    walk->is_answered = !wants_more || PartitionOfCursor(engine, walk->cursor()) == row.id;
+    if (is_first_page) ++walk->whole_partitions;
+  }
+  client->ReplyArrived(walk->slot, walk->pages.TakeReply());
 }
 
 void Scan(Client* client, const Command& command, Args args) {
   const uint64_t slot = ReserveReply(client);
   // The partitions that it comes to later must not see what the client asks for after it.
   client->HoldUntilReply(slot);
-  ScanNext(*client, std::make_shared<ScanWalk>(ScanWalk{
-                        &command, client->db, client->id, slot,
-                        std::vector<std::string>(args.begin(), args.end()), ScanPages(args)}));
+  ScanNext(client, std::make_shared<ScanWalk>(ScanWalk{
+                       &command, client->db, client->id, slot,
+                       std::vector<std::string>(args.begin(), args.end()), ScanPages(args)}));
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 // partition.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -20,6 +21,9 @@ class ScanPages {
   // wanted, the walk is over, or it is an error. Otherwise it may go on at cursor().
   [[nodiscard]] bool Add(std::string reply);
   uint64_t cursor() const { return cursor_; }
+  // The names so far, and how many more are wanted.
+  uint64_t count() const { return count_; }
+  uint64_t missing() const { return wanted_ - std::min(wanted_, count_); }
   // REQUIRES: Add was called.
   std::string TakeReply();
 
