@@ -3,6 +3,7 @@
 #include "engine/notify/pubsub.h"
 
 #include <functional>
+#include <numeric>
 #include <string>
 #include <vector>
 
@@ -119,7 +120,25 @@ void PublishWhenCommitted(SessionContext& ctx, const PubSub::Publication& public
                                });
 }
 
+// For a transaction in which a script follows: the message has to go the way of that script's.
+void PublishOnPartition(engine::ExecContext& ctx) {
+  PubSub::PublishWhenCommitted(&ctx, {ctx.command.name == "spublish", ctx.args[1], ctx.args[2]});
+  ctx.reply.Ok();  // the client gets what ReplyReceivers answers
+}
+
+void ReplyReceivers(SessionContext& ctx, bool sharded) {
+  GatherReply<int64_t>(
+      ctx,
+      [sharded, channel = std::string(ctx.args[1])](Core& core) {
+        return core.pubsub().ReceiversOf({sharded, channel, {}});
+      },
+      [](std::vector<int64_t>& of_cores, resp::Writer& reply) {
+        reply.Integer(std::reduce(of_cores.begin(), of_cores.end()));
+      });
+}
+
 void PublishTo(SessionContext& ctx, bool sharded) {
+  if (ctx.behind != nullptr && ctx.behind->has_published) return ReplyReceivers(ctx, sharded);
   const PubSub::Publication publication{sharded, ctx.args[1], ctx.args[2]};
   if (ctx.behind != nullptr) {
     PublishWhenCommitted(ctx, publication);
@@ -234,10 +253,12 @@ constexpr Row kPubsubRows[] = {
         "Cancels subscriptions to the named shard channels, or to all", "O(N) for N channels"),
     Row("publish", Publish, 3, kPubsub | kLoading | kStale | kFast | kMayReplicate, "2.0.0",
         "channel message", "Sends a message to a channel's subscribers at all nodes",
-        "O(N + M) for N subscribers and M patterns"),
+        "O(N + M) for N subscribers and M patterns")
+        .OnPartition(PublishOnPartition),
     Row("spublish", Spublish, 3, kPubsub | kLoading | kStale | kFast | kMayReplicate,
         KeyAt(1, kKeyNotKey), "7.0.0", "shardchannel message", "Does PUBLISH for shard channels",
-        "O(N) for N subscribers"),
+        "O(N) for N subscribers")
+        .OnPartition(PublishOnPartition),
     Container("pubsub", "2.8.0", "Shows who subscribes to what", kPubsubHelp),
     HelpRow("pubsub|help", "6.2.0").Acl(0),
     Row("pubsub|channels", PubsubChannels, -2, kPubsub | kLoading | kStale, "2.8.0", "[pattern]",

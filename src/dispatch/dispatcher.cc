@@ -267,7 +267,8 @@ bool MayJoinSeries(const Client& client, const Command& command) {
     });
   }
   if (client.in_multi) return !RunsInsideMulti(command);
-  return command.name == "multi" || (MayRunDistributed(command) && !command.has(kBlocking));
+  if (command.route == Route::kSession) return command.name == "multi";
+  return MayRunDistributed(command) && !command.has(kBlocking);
 }
 
 void NoticeEndOfSeries(Client* client) {

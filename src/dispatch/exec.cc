@@ -8,6 +8,7 @@
 
 #include "access/acl_check.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gated_reply.h"
@@ -23,15 +24,21 @@
 namespace holdfast::engine {
 namespace {
 
+bool Publishes(const QueuedCommand& queued) {
+  return queued.command->name == "publish" || queued.command->name == "spublish";
+}
+
 // What EXEC runs. Commands on keys run on the partition as one unit. Session commands run on the
 // client's core afterwards, while the reply is put together (ReplyTransaction).
 struct TransactionRequest {
   std::vector<QueuedCommand> queued;
   std::vector<WatchedKey> watched;
-  uint64_t slot = 0;  // the place of the reply, if the client has gone on
+  uint64_t slot = 0;                    // the place of the reply, if the client has gone on
+  bool publishes_on_partition = false;  // see PublishesOnPartition
 
-  static bool RunsOnPartition(const QueuedCommand& queued) {
-    return queued.command->route != Route::kSession && queued.refusal.empty();
+  bool RunsOnPartition(const QueuedCommand& one) const {
+    if (!one.refusal.empty()) return false;
+    return one.command->route != Route::kSession || (publishes_on_partition && Publishes(one));
   }
   std::vector<Request> DataRequests() const {
     std::vector<Request> requests;
@@ -47,6 +54,21 @@ struct TransactionRequest {
 bool MayRun(const Client& client, const QueuedCommand& queued) {
   return client.unrestricted || client.user == nullptr ||
          CheckAcl(*client.user, queued.request()).allowed();
+}
+
+// A script's messages leave its partition at the commit, before session commands run. So if a
+// script follows a PUBLISH, the partition publishes both. But a subscription in the transaction is
+// a session command too, and has to keep its place among the messages.
+bool PublishesOnPartition(const Client& client, const std::vector<QueuedCommand>& all) {
+  const auto first = std::ranges::find_if(all, Publishes);
+  const auto may_publish = [](const QueuedCommand& queued) {
+    return RunsScript(*queued.command) && queued.refusal.empty();
+  };
+  const auto needs_session = [&client](const QueuedCommand& queued) {
+    return Publishes(queued) ? !MayRun(client, queued) : queued.command->has(kPubsub);
+  };
+  return std::any_of(first, all.end(), may_publish) && std::ranges::none_of(all, needs_session) &&
+         client.core->AllRead(kProtocolMax);
 }
 
 // A SELECT that the user may not run any more changes nothing for the commands after it.
@@ -104,6 +126,12 @@ void ReplyTransaction(Client* client, const TransactionRequest& transaction, Par
   FinishReply(client);
   size_t next = 0;
   for (const QueuedCommand& queued : transaction.queued) {
+    if (transaction.publishes_on_partition && Publishes(queued)) {
+      const TransactionGate published{.has_published = true};
+      RunSession(client, *queued.command, queued.args.args(), /*in_transaction=*/true, &published);
+      ++next;
+      continue;
+    }
     std::string refusal = queued.refusal;
     // AUTH in front of it may have changed the client's user.
     if (queued.command->route == Route::kSession) {
@@ -266,8 +294,11 @@ std::shared_ptr<Operation> OperationOf(const Client& client,
   if (once != nullptr) request.once = *once;
   request.commands.reserve(transaction->queued.size());
   for (QueuedCommand& queued : transaction->queued) {
-    if (!TransactionRequest::RunsOnPartition(queued)) continue;
-    request.commands.push_back({queued.command, queued.db, std::move(queued.args)});
+    if (!transaction->RunsOnPartition(queued)) continue;
+    // A session command needs its arguments again, for its reply.
+    OwnedArgs args = queued.command->route == Route::kSession ? OwnedArgs(queued.args.args())
+                                                              : std::move(queued.args);
+    request.commands.push_back({queued.command, queued.db, std::move(args)});
   }
   request.watched = std::move(transaction->watched);
   operation->answer = [home = client.core, id = client.id, transaction,
@@ -300,10 +331,8 @@ void StartExec(Client* client, TransactionRequest* transaction, Operation* opera
 // A gate that is lost makes the reply one error, so no part of the array may have left. But
 // messages are handed over at once: they have to go out also when their client is gone by then.
 bool AwaitsCommit(const TransactionRequest& transaction) {
-  const auto publishes = [](const QueuedCommand& queued) {
-    return queued.command->name == "publish" || queued.command->name == "spublish";
-  };
-  return HasSessionCommands(transaction) && std::ranges::none_of(transaction.queued, publishes);
+  return HasSessionCommands(transaction) && (transaction.publishes_on_partition ||
+                                             std::ranges::none_of(transaction.queued, Publishes));
 }
 
 void AnswerMultiPartitionExec(Client* client,
@@ -374,6 +403,7 @@ void RunTransaction(Client* client, const Command& exec) {
   Destination where = std::move(client->queued_at);
   ResetTransaction(client);
   if (!JudgeQueued(client, transaction.get())) return;
+  transaction->publishes_on_partition = PublishesOnPartition(*client, transaction->queued);
   for (const WatchedKey& watch : transaction->watched) where.Add(watch.partition);
   Once name;
   const Once* const once = NameTransaction(*client, *transaction, &name) ? &name : nullptr;

@@ -14,8 +14,10 @@ namespace holdfast::engine {
 // What the replies of an EXEC's commands on keys wait for, when those ran on the client's own core.
 struct TransactionGate {
   Partition* partition = nullptr;
-  Gate gate;
+  Gate gate = {};
   bool is_write = false;
+  // The partition has published the messages of PUBLISH, wherever it is. The rest may be unset.
+  bool has_published = false;
 };
 
 class SessionContext {

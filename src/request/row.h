@@ -129,6 +129,8 @@ class Row {
   }
   // What the session handler has the meta partition run (FUNCTION LOAD).
   constexpr Row& OnMeta(engine::DataHandler handler) { return Set(command_.data, handler); }
+  // What EXEC may have the partition of its keys run for a session command (PUBLISH).
+  constexpr Row& OnPartition(engine::DataHandler handler) { return Set(command_.data, handler); }
   constexpr Row& Forward(engine::ForwardHandler handler) { return Set(command_.forward, handler); }
   constexpr Row& Send(engine::SendHandler handler) { return Set(command_.send, handler); }
   constexpr Row& Writes(engine::WritesHandler handler) { return Set(command_.writes, handler); }

@@ -19,6 +19,7 @@ constexpr size_t kMostSharedReplyBytes = size_t{8} << 20;
 }  // namespace
 
 bool MayRunDistributed(const Command& command) {
+  if (command.has(kPubsub)) return command.data != nullptr;  // PUBLISH in a transaction
   // These tell how a key is kept, and how it was used.
   const bool looks_inside =
       command.parent == "object" || command.parent == "memory" || command.parent == "debug";

@@ -23,8 +23,10 @@ TEST_CASE("every row of the whole table is complete") {
     CHECK_FALSE(row.summary.empty());
     // A container may run by itself too, as COMMAND does.
     CHECK((row.data != nullptr || row.session != nullptr || !row.subcommands.empty()));
-    // FUNCTION LOAD and its like have a part that runs on the meta partition.
-    const bool has_both = row.parent == "function" && row.has(engine::kWrite);
+    // FUNCTION LOAD and its like have a part that runs on the meta partition, and PUBLISH one that
+    // EXEC may run on the partition of its keys.
+    const bool publishes = row.parent.empty() && (row.name == "publish" || row.name == "spublish");
+    const bool has_both = publishes || (row.parent == "function" && row.has(engine::kWrite));
     // What may read the past runs by one or the other, as its words say.
     const bool has_either = row.reads_past != nullptr && row.data != nullptr;
     CHECK((row.data != nullptr && row.session != nullptr) == (has_both || has_either));
