@@ -1,6 +1,7 @@
 #include "net/connection.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
@@ -24,6 +25,8 @@ constexpr int kMaxParts = 64;
 // after an error: bounds, hardly ever reached.
 constexpr size_t kMaxDiscardBytes = 256 * 1024;
 constexpr int kMaxReadsAfterError = 64;
+// No event tells that the peer has acknowledged the last bytes.
+constexpr uint64_t kClosingLookMs = 10;
 
 // uv_poll_t, or, when the kernel refuses to poll the socket, a timer that never runs: libuv's
 // close callback is then the way to report it.
@@ -38,6 +41,13 @@ Status SetOption(int fd, int level, int option, int value, const char* name) {
     return Status::FromErrno(name, errno);
   }
   return Status::Ok();
+}
+
+// SIOCOUTQ: the bytes that the peer's system hasn't acknowledged. SIOCOUTQNSD: those that aren't
+// even sent. 0 when that isn't known.
+size_t BytesInKernel(int fd, unsigned long which) {
+  int bytes = 0;
+  return ioctl(fd, which, &bytes) == 0 ? static_cast<size_t>(bytes) : 0;
 }
 
 iovec Part(std::string_view bytes) { return {const_cast<char*>(bytes.data()), bytes.size()}; }
@@ -106,6 +116,11 @@ void Connection::OnPoll(int status, int events) {
     if ((events & UV_WRITABLE) != 0) HandleWritable();
     if (handle->data == nullptr) return;
     if (tls_ != nullptr) ReadAgainIfTlsHasMore();
+    if ((events & UV_READABLE) != 0 && closing_ != nullptr) input_ended_ = !DiscardInput();
+    if (input_ended_ && closing_ != nullptr && closing_->output_ended) {
+      // No input is left that would reset the connection, so the kernel can do the rest.
+      CloseWith(CloseReason::kLocal, 0);
+    }
     if ((events & UV_READABLE) != 0 && !closing()) HandleReadable();
     if (handle->data == nullptr) return;
     if ((events & UV_DISCONNECT) != 0 && !closing()) HandleDisconnect();
@@ -147,7 +162,7 @@ void Connection::HandleWritable() {
   queue_.Consume(put.bytes);
   if (!queue_.empty()) return;
   if (close_after_write_) {
-    FinishCloseAfterWrite();
+    EndOutput();
   } else {
     handler_->OnDrained();
   }
@@ -192,9 +207,13 @@ void Connection::UpdateWatch() {
   if (InHandshake()) {
     const int writes = tls_->stream->wants_write() ? UV_WRITABLE : 0;
     wanted = tls_->speaks_first ? UV_WRITABLE : UV_READABLE | writes;
+  } else if (close_after_write_) {
+    // A peer may not begin to read before it has sent everything.
+    if (closing_->output_ended) wanted = 0;
+    if (!input_ended_) wanted |= UV_READABLE;
   } else if (tls_ != nullptr && tls_->stream->congested()) {
     // Nothing is read before some of the stream's unsent output is gone.
-  } else if (!close_after_write_ && !input_ended_) {
+  } else if (!input_ended_) {
     if (!paused_) {
       wanted |= UV_READABLE;
     } else if (!peer_left_) {
@@ -251,6 +270,7 @@ void Connection::HandleHandshake() {
       CloseWith(CloseReason::kPeer, 0);
       return;
     case TlsStream::Step::kFailed:
+      // To close a socket with unread input would have the kernel take back the alert.
       DiscardInput();
       CloseWith(CloseReason::kError, EPROTO);
       return;
@@ -262,12 +282,13 @@ void Connection::HandleHandshake() {
   handler_->OnEncrypted();  // may have destroyed this object
 }
 
-// To close a socket with unread input would have the kernel take back the alert that says why.
-void Connection::DiscardInput() {
+bool Connection::DiscardInput() {
   const std::span<char> into = loop_->read_buffer();
   for (int i = 0; i < kMaxReadsAfterError; ++i) {
-    if (::recv(socket_.fd(), into.data(), into.size(), 0) <= 0) return;
+    const ssize_t got = ::recv(socket_.fd(), into.data(), into.size(), 0);
+    if (got <= 0) return got < 0 && (errno == EAGAIN || errno == EINTR);
   }
+  return true;
 }
 
 void Connection::ReadAgainIfTlsHasMore() {
@@ -442,23 +463,38 @@ void Connection::CloseAfterWrite(uint64_t deadline_ms) {
   LeaveRing();
   if (closing()) return;
   close_after_write_ = true;
-  if (queue_.empty()) {
-    FinishCloseAfterWrite();
-    return;
-  }
-  deadline_ = std::make_unique<Timer>(loop_);
-  deadline_->Start(deadline_ms, 0, [this] { CloseWith(CloseReason::kDeadline, 0); });
+  closing_ = std::make_unique<Closing>(loop_);
+  closing_->deadline_ms = static_cast<int64_t>(deadline_ms);
+  closing_->progress_ms = SystemClock()->MonotonicMs();
+  if (queue_.empty()) EndOutput();
+  if (closed_) return;
+  closing_->look.Start(kClosingLookMs, kClosingLookMs, [this] { LookAtClosing(); });
   UpdateWatch();
 }
 
-void Connection::FinishCloseAfterWrite() {
-  // Closing a socket with unread input resets it, and the reset may overtake the last reply: what
-  // the client has sent so far is thrown away first.
+// Input that is unread at the close, or comes later, resets the connection. The kernel then drops
+// the output that it still has. So the socket stays open while that is likely.
+void Connection::EndOutput() {
+  closing_->output_ended = true;
   if (tls_ != nullptr) tls_->stream->Shutdown();
   ::shutdown(socket_.fd(), SHUT_WR);
   // With MSG_TRUNC the kernel drops the bytes without copying them.
-  ::recv(socket_.fd(), nullptr, kMaxDiscardBytes, MSG_TRUNC);
-  CloseWith(CloseReason::kLocal, 0);
+  const bool peer_sends = ::recv(socket_.fd(), nullptr, kMaxDiscardBytes, MSG_TRUNC) > 0;
+  if (input_ended_ || BytesInKernel(fd(), peer_sends ? SIOCOUTQ : SIOCOUTQNSD) == 0) {
+    CloseWith(CloseReason::kLocal, 0);
+  }
+}
+
+void Connection::LookAtClosing() {
+  const size_t left_bytes = queue_.bytes() + BytesInKernel(fd(), SIOCOUTQ);
+  const int64_t now_ms = SystemClock()->MonotonicMs();
+  if (std::exchange(closing_->left_bytes, left_bytes) != left_bytes) closing_->progress_ms = now_ms;
+  if (closing_->output_ended && left_bytes == 0) {
+    DiscardInput();
+    CloseWith(CloseReason::kLocal, 0);
+  } else if (now_ms - closing_->progress_ms >= closing_->deadline_ms) {
+    CloseWith(CloseReason::kDeadline, 0);
+  }
 }
 
 void Connection::CloseWith(CloseReason reason, int error) {
@@ -468,7 +504,7 @@ void Connection::CloseWith(CloseReason reason, int error) {
   close_reason_ = reason;
   close_error_ = error;
   queue_.Clear();
-  deadline_.reset();
+  closing_.reset();
   if (tls_ != nullptr) {
     // The deadline stays: it says that the handshake wasn't over.
     if (tls_->deadline != nullptr) tls_->deadline->Stop();

@@ -108,7 +108,8 @@ class Connection {
   void HoldBack(bool on);
   // Closes at once, dropping pending output. OnClosed(kLocal) follows later in this turn.
   void Close();
-  // Reads nothing more and closes when pending output was written, at the latest in `deadline_ms`.
+  // Throws further input away, and closes when the peer's system has the pending output. Gives up
+  // when the peer has taken nothing for `deadline_ms`.
   void CloseAfterWrite(uint64_t deadline_ms);
   // Closed, or waiting to be closed by CloseAfterWrite.
   bool closing() const { return closed_ || close_after_write_; }
@@ -172,14 +173,24 @@ class Connection {
     bool speaks_first = false;  // this end begins the handshake, and hasn't yet
   };
 
+  // What only a connection has that CloseAfterWrite keeps open.
+  struct Closing {
+    explicit Closing(EventLoop* loop) : look(loop) {}
+    Timer look;
+    int64_t deadline_ms = 0;
+    int64_t progress_ms = 0;    // monotonic: when `left_bytes` last changed
+    size_t left_bytes = 0;      // in the queue, or not acknowledged by the peer's system
+    bool output_ended = false;  // the kernel has all of it, and the end of the stream
+  };
+
   // All bytes pass through these two. Each makes one system call, unless encrypted.
   IoResult Receive(std::span<char> into);
   IoResult Send(const iovec* parts, int count);
   void BeginTls(std::unique_ptr<TlsStream> stream);
   // Takes one step of the handshake, at an event of the socket.
   void HandleHandshake();
-  // What the peer of a failed handshake has sent.
-  void DiscardInput();
+  // Throws away what the peer has sent. False: it sends no more.
+  bool DiscardInput();
   // After input was read or reading was resumed.
   void ReadAgainIfTlsHasMore();
   bool InHandshake() const { return tls_ != nullptr && tls_->deadline != nullptr; }
@@ -192,7 +203,9 @@ class Connection {
   void HandleSocketError();
   // Brings what the loop watches in line with the state; no system call when it is already.
   void UpdateWatch();
-  void FinishCloseAfterWrite();
+  // The steps of CloseAfterWrite: the queue has been written; and a look at the peer's progress.
+  void EndOutput();
+  void LookAtClosing();
   void CloseWith(CloseReason reason, int error);
   // Writes while the queue is empty; returns how many bytes the kernel took. Closes on error.
   size_t SendNow(const iovec* parts, int count);
@@ -208,9 +221,9 @@ class Connection {
   Socket socket_;
   uv_poll_s* poll_;  // freed by libuv's close callback
   WriteQueue queue_;
-  SendRing* ring_ = nullptr;         // it has bytes of this connection, and queue_ has none
-  std::unique_ptr<Timer> deadline_;  // of CloseAfterWrite
-  std::unique_ptr<Tls> tls_;         // null: plain text
+  SendRing* ring_ = nullptr;          // it has bytes of this connection, and queue_ has none
+  std::unique_ptr<Closing> closing_;  // set from CloseAfterWrite until it is closed
+  std::unique_ptr<Tls> tls_;          // null: plain text
   std::string peer_address_;
   int watched_ = 0;  // libuv's event bits
   int close_error_ = 0;

@@ -32,7 +32,7 @@ constexpr size_t kKeepCapacity = 16 * 1024;
 constexpr size_t kHeadroom = 128;
 // A buffer with more than this besides a large argument isn't given away.
 constexpr size_t kMostBesides = 128 * 1024;
-// How long a closing connection may take to deliver its last replies.
+// How long the client of a closing connection may pause in reading its last replies.
 constexpr uint64_t kCloseDeadlineMs = 5000;
 // Bytes of replies that a client may have been sent without reading them before the next one waits.
 // More than a connection's buffers in the kernel take, so that a client that reads never waits.
@@ -143,11 +143,22 @@ bool Session::OnInputEnded() {
   TakeOfferBack();
   const bool is_due = !MayProcess() || input_bytes() > 0 || !replies.empty() || output_bytes() > 0;
   // The HTTP port closes its side when it gives a request up.
-  if (!is_due || WaitsForOthers() || by_http || is_replica()) return false;
+  if (!is_due || by_http || is_replica()) return false;
   input_ended_ = true;
   last_interaction_ms = core->clock().MonotonicMs();
+  if (WaitsForOthers()) LeaveWithoutWaiting();
   core->ResumeLater(this);
   return true;
+}
+
+void Session::LeaveWithoutWaiting() {
+  close_after_reply = true;
+  MarkDirty();
+  core->forwarding().CancelHolding(id);
+  if (wait() == nullptr) return;
+  const uint64_t slot = wait()->slot;
+  if (slot != 0) replies.FillNothing(slot);
+  CancelWait();
 }
 
 void Session::PaceInput() {
@@ -232,7 +243,7 @@ void Session::ProcessBuffered() {
     }
     consumed_ = 0;
   }
-  if (input_ended_ && WaitsForOthers()) return Close("it has closed its side");
+  if (input_ended_ && WaitsForOthers()) LeaveWithoutWaiting();
   if (input_ended_ && MayProcess()) close_after_reply = true;
   MarkDirty();
 }
@@ -435,7 +446,7 @@ void Session::Flush() {
   if (may_end && wrote && IsQuiet()) close_after_reply = true;
   if (may_end && !(close_after_reply && replies.empty())) connection_.HoldBack(false);
   if (replies.empty()) {
-    if (close_after_reply) {
+    if (close_after_reply && !MayReadToEnd()) {
       closing = true;
       connection_.CloseAfterWrite(kCloseDeadlineMs);
     } else if (moves_ && !dirty && connection_.pending_bytes() == 0 && !connection_.closing()) {
@@ -452,6 +463,12 @@ void Session::Flush() {
   if (!CheckOutputLimit()) return;
   NoteMemory();
   ResumeWhenRead();
+}
+
+// After QUIT a client may read as late as in Redis, within the limits of any client.
+bool Session::MayReadToEnd() const {
+  return connection_.pending_bytes() > 0 && last_command != nullptr &&
+         last_command->name == "quit" && !dismissed && !shuts_down_;
 }
 
 void Session::NoteMemory() {
@@ -502,7 +519,7 @@ bool Session::CheckOutputLimit(size_t more) {
 }
 
 void Session::OnDrained() {
-  if (moves_) MarkDirty();
+  if (moves_ || close_after_reply) MarkDirty();
   soft_limit_since_ms_ = 0;
   ResumeWhenRead();
 }
@@ -570,6 +587,7 @@ void Session::LetGo(int64_t now_ms) {
 void Session::CloseForShutdown() {
   // No further request is taken; replies that are due still go out.
   stalled_ = true;
+  shuts_down_ = true;
   close_after_reply = true;
   // A client that waits may just have got what it waits for, which must not be lost.
   if (wait() != nullptr) EndWait(engine::WaitEnd::kShutdown);

@@ -117,6 +117,10 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   void ProtocolError();
   // For as long as others like, so that a client which has closed its side must count as gone.
   bool WaitsForOthers() const;
+  // Ends that wait without a reply, and closes behind the replies to earlier requests.
+  void LeaveWithoutWaiting();
+  // Whether the client, which is to be closed, stays an ordinary one until it has read its replies.
+  bool MayReadToEnd() const;
   bool MayProcess() const {
     return !is_held() && !stalled_ && !unread_ && !throttled_ && !closing && !close_after_reply;
   }
@@ -136,6 +140,7 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   bool throttled_ = false;    // EndThrottle will come
   bool input_ended_ = false;  // the client has closed its side; see OnInputEnded
   bool may_run_ = false;      // the next request, whatever its user has taken
+  bool shuts_down_ = false;   // CloseForShutdown was called
   bool moves_ = false;        // once its replies are out
   bool processing_ = false;
   size_t checked_bytes_ = 0;  // OutputAhead() when MayReply last checked the limits
