@@ -104,7 +104,9 @@ void Core::Close(uint64_t, Status why) { CHECK_MSG(false, why.message().c_str())
 uint16_t Core::ProtocolOf(uint64_t) const { return kProtocolMax; }
 
 engine::PeerCore Core::PeerOf(uint64_t link) const {
-  return node_->options().surroundings->PeerOf(link);
+  engine::PeerCore peer = node_->options().surroundings->PeerOf(link);
+  if (node_->options().mutant == Mutant::kSendersByLink) peer.run = 0;
+  return peer;
 }
 
 bool Core::PeerLives(uint64_t link, int64_t) const {

@@ -1,8 +1,10 @@
 // The links that carry forwarded requests. Like TCP connections they keep the order, and lose
-// something only by breaking. Each end notices that at a time of its own.
+// something only by breaking. Each end notices that at a time of its own. The request with which a
+// link breaks may still arrive, after others that were sent by the next link.
 #include <algorithm>
 #include <utility>
 
+#include "base/hash.h"
 #include "core.h"
 #include "world.h"
 
@@ -10,6 +12,7 @@ namespace holdfast::sim {
 namespace {
 
 constexpr uint64_t kRedialUs = 20'000;
+constexpr uint64_t kLatestStragglerUs = 400'000;
 
 }  // namespace
 
@@ -25,7 +28,9 @@ void World::Machine::Dial(uint32_t core, raft::NodeId to) {
     for (uint64_t earlier = 1; earlier < link; ++earlier) {
       const Wire& wire = world.wires_[earlier - 1];
       if (wire.core != core || wire.ends[0].node != from || wire.ends[1].node != to) continue;
-      world.CloseEnd(earlier, 1, acceptor);
+      // A real node's next requests may take the link that its peer has dialed, which replaces
+      // none.
+      if (!wire.has_straggler) world.CloseEnd(earlier, 1, acceptor);
     }
     world.SendInTurn(link, 0,
                      [link, core, to](Node* node) { node->CoreAt(core).OnDialed(to, link); });
@@ -33,9 +38,12 @@ void World::Machine::Dial(uint32_t core, raft::NodeId to) {
 }
 
 void World::Machine::SendOnLink(uint64_t link, transport::ItemKind kind, std::string bytes) {
-  const Wire& wire = world_->wires_[link - 1];
+  Wire& wire = world_->wires_[link - 1];
   if (world_->AreCut(wire.ends[0].node, wire.ends[1].node) ||
       world_->rng_.Below(1000) < world_->weather_.break_per_mille) {
+    if (!wire.is_broken && kind == transport::ItemKind::kRequest && link % 2 == 0) {
+      world_->SendStraggler(link, bytes);
+    }
     world_->Break(link);
   }
   if (wire.is_broken) return;
@@ -71,6 +79,17 @@ void World::SendInTurn(uint64_t link, size_t end, std::function<void(Node*)> wha
   });
 }
 
+void World::SendStraggler(uint64_t link, std::string request) {
+  Wire& wire = wires_[link - 1];
+  wire.has_straggler = true;
+  const auto arrive = [this, link, core = wire.core, request = std::move(request)](Node* node) {
+    node->forwarding(core).OnItem(link, transport::ItemKind::kRequest, request);
+    CloseEnd(link, 1, node);
+  };
+  After(1 + Hash64(std::to_string(now_us_), link) % kLatestStragglerUs,
+        [this, link, arrive] { SendInTurn(link, 1, arrive); });
+}
+
 void World::Machine::Receive(uint64_t life, std::function<void(Node*)> what) {
   if (life != life_) return;
   // Steps that a pause has put off may change places, so each takes the oldest arrival.
@@ -88,7 +107,9 @@ void World::Break(uint64_t link) {
   if (std::exchange(wire.is_broken, true)) return;
   ++report_[Count::kLinksBroken];
   for (size_t end = 0; end < wire.ends.size(); ++end) {
-    const auto notice = [this, link, end](Node* node) { CloseEnd(link, end, node); };
+    const auto notice = [this, link, end](Node* node) {
+      if (end == 0 || !wires_[link - 1].has_straggler) CloseEnd(link, end, node);
+    };
     After(1 + rng_.Below(rng_.Chance(1, 3) ? 600'000 : 5000),
           [this, &at = wire.ends[end], notice] { At(at.node).Receive(at.life, notice); });
   }

@@ -71,6 +71,7 @@ enum class Mutant : uint8_t {
   kSeriesReordered,       // the last two requests of a series change places
   kSeriesLostAsNotRun,    // a write of a series that is in doubt is reported as not run
   kSharedReceiptsNotAsked,  // a shared transaction asks a partition for only one of its receipts
+  kSendersByLink,  // a leader doesn't compare the requests that come by two links of one sender
   // Faults that the server has had: ONCE is repeated when its receipt may have ended, for
   kLateWriteRepeated,        // a write on one partition
   kLateTransactionRepeated,  // a multi-partition write

@@ -20,8 +20,9 @@ class Pipelines {
 
   struct Options {
     uint32_t ranges = 1;
-    bool spreads = false;         // a request may have keys of several ranges
-    bool brief_receipts = false;  // receipts may end while a request is retried
+    bool spreads = false;           // a request may have keys of several ranges
+    bool brief_receipts = false;    // receipts may end while a request is retried
+    bool runs_distributed = false;  // any request may be coordinated by another node
   };
   Pipelines(Clients::Host* host, const Options& options, uint64_t seed, Report* report);
 
@@ -57,6 +58,7 @@ class Pipelines {
 
   // ---- pipelines_check.cc
   void CheckOrder(const Asked& earlier, const Asked& later);
+  void CheckOrderOfDoubt(const Asked& earlier, const Asked& later);
   void CheckWatch(size_t at);
   void CheckQueues();
   void Violation(const std::string& what, const Asked& asked);

@@ -62,8 +62,8 @@ void Pipelines::Check() {
   CheckQueues();
 }
 
-// A request in doubt may still be on its way, so only an answered one has to come first.
 void Pipelines::CheckOrder(const Asked& earlier, const Asked& later) {
+  if (earlier.outcome == Outcome::kInDoubt) return CheckOrderOfDoubt(earlier, later);
   if (earlier.outcome != Outcome::kOk) return;
   for (const ListStep& second : later.request.steps) {
     const bool appends = second.kind == ListStep::Kind::kAppend;
@@ -77,6 +77,24 @@ void Pipelines::CheckOrder(const Asked& earlier, const Asked& later) {
         Violation("a request has overtaken an earlier one of its connection\n  overtaken: " +
                       earlier.request.commands[0][0] + ", " + linear::Format(first),
                   later);
+      }
+    }
+  }
+}
+
+// A write in doubt takes effect before the later writes of its connection, or never. That isn't
+// promised where its partitions may have different leaders.
+void Pipelines::CheckOrderOfDoubt(const Asked& earlier, const Asked& later) {
+  if (options_.spreads || options_.runs_distributed || later.outcome != Outcome::kOk) return;
+  for (const ListStep& first : earlier.request.steps) {
+    if (first.kind != ListStep::Kind::kAppend) continue;
+    const std::vector<std::string>& list = *lists_.at(first.list);
+    const auto in_doubt = std::ranges::find(list, first.elements);
+    if (in_doubt == list.end()) continue;
+    for (const ListStep& second : later.request.steps) {
+      const bool appends = second.kind == ListStep::Kind::kAppend && second.list == first.list;
+      if (appends && std::ranges::find(list, second.elements) < in_doubt) {
+        Violation("a write in doubt has run behind a later one of its connection", earlier);
       }
     }
   }

@@ -25,7 +25,9 @@ void DistortRequest(Mutant mutant, engine::PeerRequest* request) {
 }  // namespace
 
 std::string DistortItem(Mutant mutant, transport::ItemKind kind, std::string_view bytes) {
-  if (!IsOfRetries(mutant) || kind == transport::ItemKind::kCancel) return std::string(bytes);
+  const bool is_distorted =
+      kind == transport::ItemKind::kRequest || kind == transport::ItemKind::kReply;
+  if (!IsOfRetries(mutant) || !is_distorted) return std::string(bytes);
   if (kind == transport::ItemKind::kReply) {
     PeerReply reply;
     CHECK(engine::DecodePeerReply(bytes, &reply).ok());

@@ -121,6 +121,7 @@ constexpr MutantRow kMutants[] = {
     {&kGroups, "series-reordered", Mutant::kSeriesReordered, 6},
     {&kGroups, "series-lost-as-not-run", Mutant::kSeriesLostAsNotRun, 279},
     {&kGroups, "shared-receipts-not-asked", Mutant::kSharedReceiptsNotAsked, 22},
+    {&kGroups, "senders-by-link", Mutant::kSendersByLink, 14},
     {&kGroups, "late-write-repeated", Mutant::kLateWriteRepeated, 8},
     {&kGroups, "late-transaction-repeated", Mutant::kLateTransactionRepeated, 158},
     {&kGroups, "late-waiter-repeated", Mutant::kLateWaiterRepeated, 284},

@@ -369,10 +369,11 @@ World::World(uint64_t seed, Mutant mutant)
   clients_ = std::make_unique<Clients>(this, clients, rng_.Next(), &report_);
   if (options.has_histories) AddHistories();
   if (moves) AddMoves();
-  if (mutant == Mutant::kNone || IsOfRetries(mutant)) AddPipelines(has_lists);
+  if (mutant == Mutant::kNone || IsOfRetries(mutant))
+    AddPipelines(has_lists, options.runs_distributed);
 }
 
-void World::AddPipelines(bool spreads) {
+void World::AddPipelines(bool spreads, bool runs_distributed) {
   // The limit of a receipt counts on clocks that agree (PeerRequest::OnceLimit).
   const bool brief_receipts = histories_ == nullptr && rng_.Chance(1, 3);
   if (brief_receipts) {
@@ -380,7 +381,8 @@ void World::AddPipelines(bool spreads) {
     for (const auto& machine : machines_) machine->clock().SetRight();
   }
   pipelines_ = std::make_unique<Pipelines>(
-      this, Pipelines::Options{lineage_.ranges(), spreads, brief_receipts}, rng_.Next(), &report_);
+      this, Pipelines::Options{lineage_.ranges(), spreads, brief_receipts, runs_distributed},
+      rng_.Next(), &report_);
 }
 
 void World::AddHistories() {

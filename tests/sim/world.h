@@ -124,11 +124,13 @@ class World final : public HistoryClients::Host {
     uint32_t core = 0;
     std::array<End, 2> ends;  // the first one has dialed
     bool is_broken = false;
+    // A last request is delayed, and the acceptor keeps its end open until that has arrived.
+    bool has_straggler = false;
   };
 
   // ---- world.cc: time, nodes
   void MakeWeather();
-  void AddPipelines(bool spreads);
+  void AddPipelines(bool spreads, bool runs_distributed);
   void AddHistories();
   void BeginHistories();
   raft::GroupConfig RandomGroupConfig();
@@ -178,6 +180,7 @@ class World final : public HistoryClients::Host {
   }
   // Runs `what` at that end of the link, after all that its peer has sent there before.
   void SendInTurn(uint64_t link, size_t end, std::function<void(Node*)> what);
+  void SendStraggler(uint64_t link, std::string request);
   void Break(uint64_t link);
   void CloseEnd(uint64_t link, size_t end, Node* node);
   void BreakLinksOf(raft::NodeId node);
