@@ -1,5 +1,5 @@
-// Arbitrary bytes as forwarded requests, replies and cancels: nothing crashes, and what decodes
-// encodes to the same bytes.
+// Arbitrary bytes as forwarded requests, replies, cancels and notices: nothing crashes, and what
+// decodes encodes to the same bytes.
 //
 // The first byte of the input chooses what the rest is.
 #include <cstddef>
@@ -37,6 +37,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       break;
     }
     default: {
+      holdfast::engine::PeerNotice notice;
+      if (DecodePeerNotice(bytes, &notice).ok()) CHECK(EncodePeerNotice(notice) == bytes);
       holdfast::engine::PeerCancel cancel;
       if (!DecodePeerCancel(bytes, &cancel).ok()) break;
       CHECK(EncodePeerCancel(cancel) == bytes);

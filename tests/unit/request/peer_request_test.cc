@@ -1,5 +1,6 @@
 #include "request/peer_request.h"
 
+#include "base/protocol.h"
 #include "base/rng.h"
 
 #include <doctest/doctest.h>
@@ -149,6 +150,32 @@ TEST_CASE("replies and cancels arrive as they were sent") {
   CHECK(cancel.mode == PeerCancelMode::kError);
 }
 
+TEST_CASE("losses travel only to nodes that read them") {
+  PeerRequest sent = Transaction();
+  sent.losses = 300;
+  PeerRequest request;
+  REQUIRE(DecodePeerRequest(EncodePeerRequest(sent), &request).ok());
+  CHECK(request.losses == 300);
+  CHECK(request.id == sent.id);
+  sent.FitTo(kProtocolWithNotices - 1, 0, [] { return 0; });
+  CHECK(EncodePeerRequest(sent) == EncodePeerRequest(Transaction()));
+  REQUIRE(DecodePeerRequest(EncodePeerRequest(sent), &request).ok());
+  CHECK(request.losses == 0);
+}
+
+TEST_CASE("a reply asks for a notice, which arrives as it was sent") {
+  PeerReply reply = SomeReply();
+  reply.asks_ack = true;
+  PeerReply received;
+  REQUIRE(DecodePeerReply(EncodePeerReply(reply), &received).ok());
+  CHECK(received.asks_ack);
+  PeerNotice notice;
+  REQUIRE(DecodePeerNotice(EncodePeerNotice({PeerNotice::Type::kQuiet, 9, 2}), &notice).ok());
+  CHECK(notice.type == PeerNotice::Type::kQuiet);
+  CHECK(notice.id == 9);
+  CHECK(notice.losses == 2);
+}
+
 TEST_CASE("long names of clients are cut, not refused") {
   PeerRequest request = Transaction();
   request.name = std::string(1000, 'n');
@@ -184,11 +211,14 @@ void CheckDamaged(const std::string& bytes) {
   if (DecodePeerReply(bytes, &reply).ok()) CHECK(EncodePeerReply(reply) == bytes);
   PeerCancel cancel;
   if (DecodePeerCancel(bytes, &cancel).ok()) CHECK(EncodePeerCancel(cancel) == bytes);
+  PeerNotice notice;
+  if (DecodePeerNotice(bytes, &notice).ok()) CHECK(EncodePeerNotice(notice) == bytes);
 }
 
 TEST_CASE("damaged items are refused or mean something exactly") {
   const std::string items[] = {EncodePeerRequest(Transaction()), EncodePeerReply(SomeReply()),
-                               EncodePeerCancel({9, 2, PeerCancelMode::kGone})};
+                               EncodePeerCancel({9, 2, PeerCancelMode::kGone}),
+                               EncodePeerNotice({PeerNotice::Type::kReceived, 9, 2})};
   Rng rng(11);
   for (const std::string& item : items) {
     for (size_t size = 0; size < item.size(); ++size) {
