@@ -43,6 +43,28 @@ def texts_become_canonical():
 
 
 @test
+def common_mistakes_are_named():
+    c = with_shop()
+    for encoding in ("utf-16", "utf-16-le", "utf-16-be", "utf-32"):
+        refused(c, "UTF-16", "JSON.SET", "k", "$", '{"a": "é"}'.encode(encoding))
+    for bad, words in {
+        '\ufeff{"a": 1}': "offset 0: it has a byte-order mark",
+        '{"a": NaN}': "offset 6: JSON has no NaN",
+        '["NaN", -1, Infinity]': "no Infinity",
+        "-Infinity": "no Infinity",
+        '{"a": true // 5" wide\n}': "no comments",
+        '/* a */ {"a": 1}': "no comments",
+        '```json\n{"a": 1}\n```': "Markdown fence",
+        '{"a": [null, "\\"", ]}': "trailing commas",
+        '{"a": 1,\n}': "trailing commas",
+        "['http://a', 1,]": "double quotes",
+        '["//", ",]", word]': "double quotes",
+    }.items():
+        refused(c, words, "JSON.SET", "k", "$", bad)
+        refused(c, words, "JSON.ARRAPPEND", "k", "$.shelf", bad)
+
+
+@test
 def paths_select():
     c = with_shop()
     for path, expected in {

@@ -252,6 +252,80 @@ def time_goes_on_between_long_reads():
     time_goes_on(("ZINTERCARD", 2, "x", "x"))
 
 
+ENDLESS = ("ZINTERCARD", 50_000, *["x"] * 50_000)
+ENDLESS_ON_ALL_KEYS = ("SORT", "a", "BY", "w" * 1_000_000 + "*")
+
+
+def begin(server: Server, *command) -> Client:
+    busy = server.client()
+    with server.client() as c:
+        before = c.info("stats")["keyspace_hits"]
+        busy.send(*command)
+        wait_for("it has begun", lambda: c.info("stats")["keyspace_hits"] != before)
+    return busy
+
+
+def take_locks(server: Server) -> Client:
+    """Returns a client that waits for one of them."""
+    c, waiter = server.client(), server.client()
+    for name, *options in (("quiet",), ("wanted",), ("shared", "SHARED")):
+        c("LOCK", name, "me", 100_000, *options)
+    c("SET", "string", 1, "PX", 100_000)
+    waiter.send("LOCK", "wanted", "you", 1000, "WAIT", 600_000)
+    wait_for("it waits", lambda: c("LOCKINFO", "wanted")[-1] == 1)
+    return waiter
+
+
+def renew_locks(c: Client) -> None:
+    for name in "quiet", "wanted", "shared":
+        done, token = c("EXTEND", name, 300_000_000, "OWNER", "me")
+        equal((done, c("EXTEND", name, 200_000, "OWNER", "me")), (1, [1, token]))
+        equal((c("LOCK", name, "me", 400_000, "XX"), c("LOCK", name, "you", 400_000, "XX")), (token, None))
+    equal(c("EXTEND", "string", 400_000)[0], 1)
+
+
+@test
+def renewals_pass_a_long_command():
+    for command in ENDLESS, ENDLESS_ON_ALL_KEYS:
+        server = Server(partitions=1)
+        c = server.client()
+        fill(c)
+        waiter = take_locks(server)
+        busy = begin(server, *command)
+        renew_locks(c)
+        assert not busy.has_reply() and not waiter.has_reply()
+        server.kill()
+        c = server.start().client()
+        assert c("LOCKINFO", "wanted")[5] > 200_000 and c("PTTL", "string") > 200_000
+
+
+@test
+def renewals_pass_requests_that_wait_for_a_long_command():
+    server = Server(partitions=1)
+    c, script = server.client(), server.client()
+    fill(c)
+    waiter = take_locks(server)
+    first = begin(server, "ZINTERCARD", 100, *["x"] * 100)
+    with begin(server, *ENDLESS) as second:
+        script.send("EVAL", "return 1", 1, "k")
+        equal(first.read(), MEMBERS)
+        renew_locks(c)
+        assert not second.has_reply() and not waiter.has_reply()
+    server.kill()
+
+
+@test
+def a_renewal_passes_a_long_command_at_a_full_node():
+    server = Server(partitions=1)
+    c = server.client()
+    fill(c)
+    token = c("LOCK", "lock", "me", 100_000)
+    c("CONFIG", "SET", "maxmemory", 1_000_000)
+    busy = begin(server, *ENDLESS)
+    equal((c("EXTEND", "lock", 200_000, "OWNER", "me"), busy.has_reply()), ([1, token], False))
+    server.kill()
+
+
 @test
 def others_run_beside_one_over_partitions():
     server = Server(partitions=4, cores=2)

@@ -60,6 +60,37 @@ def dialects_parameters_and_older_filters():
         assert "expected a number" in c.error("FT.SEARCH", "i", "@n:[$v 5]", "PARAMS", 2, "v", value)
 
 
+def departments() -> Client:
+    c = Server(partitions=2).client()
+    c(*"FT.CREATE i SCHEMA tenant TAG dept TEXT note TEXT hidden TEXT NOINDEX".split())
+    for key, *fields in (("1", "dept", "IT", "hidden", "x"), ("2", "dept", "sales", "note", "new"), ("3", "note", "")):
+        c("HSET", key, "tenant", "acme", *fields)
+    return c
+
+
+@test
+def a_phrase_of_stop_words_finds_nothing():
+    c = departments()
+    for dialect in (1, 2):
+        for phrase in ('"IT"', '"to be"', '"?"', '" "'):
+            queries = (f"(@tenant:{{acme}} @dept:({phrase}))", f"(-@dept:{phrase})", f"{phrase} | sales")
+            equal([sorted(found(c, query, "DIALECT", dialect)) for query in queries], [[], ["1", "2", "3"], ["2"]], phrase)
+        equal([found(c, query, "DIALECT", dialect) for query in ('"the sales"', "@dept:(sales) AND @tenant:{acme}")], ["2", "2"])
+
+
+@test
+def a_star_in_a_field_finds_the_keys_that_have_it():
+    c = departments()
+    for query, keys in {
+        "@dept:*": "12", "@note:(*)": "23", "-@note:*": "1", "@dept|note:*": "123", "@dept:* @note:*": "2", "@dept:(-*)": "3",
+        "@hidden:*": "", "@tenant:{acme} @hidden:*": "", "@note:(new) *": "2", "@note:(new) | *": "123",
+    }.items():  # fmt: skip
+        equal(["".join(sorted(found(c, query, "DIALECT", dialect))) for dialect in (1, 2)], [keys, keys], query)
+    equal(c("FT.SEARCH", "i", "*", "INFIELDS", 1, "note", "LIMIT", 0, 0), [3])
+    c.pipeline([("HDEL", 2, "note"), ("HSET", 1, "note", "old"), ("HSET", 1, "note", "the"), ("DEL", 3)])
+    equal(found(c, "@note:*"), "1")
+
+
 @test
 def errors_name_their_cause_and_change_nothing():
     _, c = shop()
@@ -182,6 +213,35 @@ def ifnone_stops_a_transaction():
         equal(str(transaction(c, ("ONCE", "id"), (*guard, "cup"), ("DEL", "k:1"))), "FOUND k:2")
         c("DEL", "k:2")
     equal(found(c, "*"), "134")
+
+
+@test
+def ifnone_splits_a_tag_as_the_index_does():
+    c = Server(partitions=2).client()
+    c(*"FT.CREATE i SCHEMA mail TAG path TAG SEPARATOR ;".split())
+    for key, (field, value, answer) in enumerate([
+        ("mail", "ann@example.org", "OK"), ("mail", "ann@example.org,", "FOUND 0"), ("mail", "bo@example.org, Ann@example.org", "FOUND 0"),
+        ("mail", "Doe, Jo", "OK"), ("mail", "Doe, Jo", "FOUND 3"), ("path", "a,b", "OK"), ("path", "a", "OK"), ("path", "c;a,b", "FOUND 5"),
+    ]):  # fmt: skip
+        reply = transaction(c, ("IFNONE", "i", f"@{field}:{{$v}}", "PARAMS", 2, "v", value), ("HSET", key, field, value))
+        equal(str(reply) if isinstance(reply, ReplyError) else reply[0], answer, value)
+
+
+@test
+def ifnone_refuses_a_condition_that_no_key_can_meet():
+    c = Server(partitions=2).client()
+    c(*"FT.CREATE i SCHEMA t TAG w TEXT e TEXT INDEXEMPTY a TAG NOINDEX b NUMERIC NOINDEX c TEXT NOINDEX".split())
+    for query, value, words in [
+        ("@a:{$v}", "x", "NOINDEX"), ("@t:{x} @b==$v", 1, "NOINDEX"), ("@w|c:$v", "x", "NOINDEX"),
+        ("@w:$v", "Will", "STOPWORDS 0"), ("@w:$v", "?", "STOPWORDS 0"), ("@w:$v", "", "STOPWORDS 0"), ('@t:{x} @w:"to be"', "", "STOPWORDS 0"),
+        ("will", "", "STOPWORDS 0"), ("@t:{x} @w:will", "", "STOPWORDS 0"), ("@w:(bo | will)", "", "STOPWORDS 0"),
+        ("@t:{$v}", " , ", "INDEXEMPTY"), ("@t:{$v*}", "a,b", "SEPARATOR"), ("@t:{w'a,?'}", "", "SEPARATOR"), ("@w:(@e:*)", "", "no indexed TEXT"),
+    ]:  # fmt: skip
+        reply = transaction(c, ("IFNONE", "i", query, "PARAMS", 2, "v", value), ("SET", "written", 1))
+        assert words in str(reply) and not c("EXISTS", "written"), (query, reply)
+    c("HSET", "k", "w", "Will Smith", "e", "")
+    for query, value in (("@w:$v", "Will Smith"), ("@w:(will smith)", ""), ('@w:"will smith"', ""), ("@e:$v", "")):
+        equal(c.error("IFNONE", "i", query, "PARAMS", 2, "v", value), "FOUND k", query)
 
 
 @test

@@ -7,14 +7,15 @@ import itertools
 import random
 import socketserver
 import threading
+import time
 
 from backups import restore, take
 from distributed_loads import KEYS, apart, are_apart, transaction
-from harness import Client, ReplyError, Server, equal, main, scaled, temp_dir, test, wait_for, working
-from nodes import cluster, lead_all, node, voters
+from harness import Client, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
+from nodes import cluster, lead_all, node, paused, voters
 from redis_servers import Redis, follow, import_data
 from resp import Parser, encode
-from search_model import Catalog, indexed, info
+from search_model import Catalog, indexed, info, shop
 from shapes import reshape, settled
 
 
@@ -243,6 +244,23 @@ def the_indexes_of_a_followed_redis_are_made_as_far_as_possible():
         equal((c("FT._LIST"), c("FT.SEARCH", "a", "@f:{y} @n==1 word -ismissing(@v)", "NOCONTENT")), ([b"tag"], [1, b"k:1"]))
         assert "doesn't support GEOSHAPE" in server.log_text() and info(c, "a")["aliases"] == [b"a"]
         redis.shutdown()
+
+
+@long
+@test(300)
+def a_timeout_may_be_longer_than_a_minute():
+    server, c = shop(partitions=1)
+    c.pipeline([("HSET", f"k:many{i}", "t", i) for i in range(20_000)])
+    searches = {timeout: server.client() for timeout in (0, 61_000, 600_000)}
+    for timeout, client in searches.items():
+        client.send("FT.SEARCH", "i", "@t:{tea" + "|*x*" * 60_000 + "}", "TIMEOUT", timeout)
+    wait_for("they have begun", lambda: info(c, "i")["number_of_uses"] == len(searches))
+    with paused(server):
+        time.sleep(61)
+    assert "after 60000 ms" in str(searches[0].read())
+    assert "after 61000 ms" in str(searches[61_000].read())
+    c("FT.DROPINDEX", "i")
+    assert str(searches[600_000].read()).startswith("TRYAGAIN the search")
 
 
 if __name__ == "__main__":
