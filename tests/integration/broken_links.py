@@ -8,9 +8,13 @@ import socket
 import threading
 import time
 
-from harness import PATIENCE, Server, equal, main, ports, test, wait_for
+from distributed_loads import multi
+from harness import PATIENCE, ReplyError, Server, equal, main, ports, test, wait_for
 from nodes import cluster, lead_all, members, node, node_id, raft, voters
+from resp import encode
 from slots import key_of
+
+A, B = key_of(0, 4), key_of(1, 4)
 
 
 class Relay:
@@ -21,6 +25,8 @@ class Relay:
         self.refuses = False  # new connections
         self.is_mute = False  # what the node sends is lost
         self.shuns: Relay | None = None  # connections of the node behind that one end at its hello
+        self.delays: bytes | None = None  # the dialer's side is closed when it sends this, which is kept
+        self._delayed: tuple[socket.socket, bytes] | None = None
         self._lock = threading.Lock()
         self._pairs: list[tuple[socket.socket, socket.socket]] = []
         self._untold: list[socket.socket] = []
@@ -39,6 +45,15 @@ class Relay:
         with self._lock:
             self._untold += [end for pair in self._pairs for end in pair]
             self._pairs = []
+
+    def deliver_delayed(self) -> None:
+        """Returns when the node has read what was kept, or has closed that connection."""
+        far, data = self._delayed
+        with far, contextlib.suppress(ConnectionError):
+            far.sendall(data)
+            far.shutdown(socket.SHUT_WR)
+            while far.recv(1 << 16):
+                pass
 
     def _run(self) -> None:
         while True:
@@ -68,6 +83,10 @@ class Relay:
                     raise OSError("closed")
                 if self.shuns and b"HFHL" in data and b"127.0.0.1:%d" % self.shuns.port in data:
                     raise OSError("shunned")
+                if source is near and self.delays and self.delays in data:
+                    self.delays, self._delayed = None, (far, data)
+                    near.close()
+                    return False
                 if source is near or not self.is_mute:
                     sink.sendall(data)
         except OSError:
@@ -85,7 +104,7 @@ def behind(relay: Relay, first: Server, **options) -> Server:
 
 def follower_and_leader(**options) -> tuple[Server, Server, Relay]:
     """The others dial the leader of all partitions through the relay."""
-    options |= {"partitions": 4, "cores": 1}
+    options = {"partitions": 4, "cores": 1} | options
     first = node(**options)
     relay = Relay(ports.take())
     leader = behind(relay, first, **options)
@@ -139,6 +158,82 @@ def a_read_isnt_repeated_behind_a_later_write_of_its_connection():
         jobs, deleted = c.read_n(2)
         assert jobs == [b"one", b"two"] or str(jobs).startswith("TRYAGAIN"), jobs
         equal(deleted, 1)
+
+
+def put_in_doubt(c, relay: Relay, requests: list[tuple]) -> None:
+    """Their packet is delayed. The next requests take the link that the leader has dialed."""
+    wait_for("the follower forwards", lambda: c.ask("MSET", A, "first", B, "first") == "OK")
+    relay.refuses, relay.delays = True, b"delayed"
+    last = c.pipeline(requests)[-1]
+    assert str(last).startswith("INDOUBT"), last
+
+
+def overtake(requests: list[tuple], **options) -> None:
+    follower, leader, relay = follower_and_leader(**options)
+    with follower.client() as c, leader.client() as other:
+        put_in_doubt(c, relay, requests)
+        wait_for("the next write is done", lambda: c.ask("SET", B, "later") == "OK")
+        relay.deliver_delayed()
+        equal(other("MGET", A, B), [b"first", b"later"])
+
+
+@test
+def a_write_in_doubt_doesnt_overwrite_a_later_one():
+    overtake([("SET", B, "delayed")])
+
+
+@test
+def nor_does_one_over_several_partitions_and_cores():
+    overtake([("MSET", A, "delayed", B, "delayed")], cores=2)
+
+
+@test
+def nor_does_a_series():
+    overtake(multi(("SET", A, "delayed")) + multi(("SET", B, "delayed")))
+
+
+@test
+def nor_does_it_when_the_leadership_has_left_and_returned():
+    options = {"partitions": 4, "cores": 1, "rebalance": "no"}
+    follower, relay = node(**options), Relay(ports.take())
+    leader, third = behind(relay, follower, **options), node(follower, **options)
+    wait_for("all vote", lambda: all(voters(each, 3) and members(each, 3) for each in (follower, leader, third)))
+    lead_all(leader, 4)
+    with follower.client() as c, leader.client() as other:
+        put_in_doubt(c, relay, [("SET", A, "delayed")])
+        lead_all(third, 1)
+        wait_for("the follower knows that", lambda: raft(follower)["term"] == raft(third)["term"])
+        wait_for("the next write is done", lambda: c.ask("SET", A, "later") == "OK")
+        lead_all(leader, 1)
+        other("GET", A)
+        relay.deliver_delayed()
+        equal(other("GET", A), b"later")
+
+
+@test
+def a_refused_once_isnt_repeated_behind_a_later_write():
+    follower, leader, relay = follower_and_leader(once_max_memory="1kb")
+    with follower.client() as c, leader.client() as other:
+        ids = iter(range(1000))
+        wait_for("there is no room for receipts", lambda: str(c.ask("ONCE", next(ids), "INCR", f"{{{A}}}n")).startswith("ONCEFULL"))
+        pipeline = [("ONCE", "id", "RPUSH", A, "earlier"), ("RPUSH", A, "later")]
+        # While no reply is lost, the later write only waits for a moment.
+        replies = c.pipeline(pipeline * 20)
+        assert all(str(reply).startswith("ONCEFULL") for reply in replies[::2]), replies
+        equal(replies[1::2], list(range(1, 21)))
+        c("DEL", A)
+
+        def received() -> int:
+            return int(other.info("stats")["forwarded_requests_received"])
+
+        relay.is_mute, before = True, received()
+        c.send_raw(b"".join(encode(*request) for request in pipeline))
+        wait_for("the leader has both", lambda: received() >= before + 2)
+        other("CONFIG", "SET", "once-max-memory", "1mb")
+        relay.cut(tells_node=True)
+        earlier, later = c.read_n(2)
+        assert str(later).startswith("INDOUBT"), later
+        equal(other("LRANGE", A, 0, -1), [] if isinstance(earlier, ReplyError) else [b"earlier"])
 
 
 @test

@@ -128,7 +128,7 @@ class Regions(contextlib.AbstractContextManager):
 
     def __init__(self, round_trip_ms: float | None = None, own=dict, **options):
         options = {"partitions": 4, "cores": 1, "standby_zones": WEST, "cluster_secret": "secret"} | options
-        options |= {"cluster_election_timeout": 400 * SLOWNESS, "cluster_retry_timeout": 2000 * SLOWNESS}
+        options = {"cluster_election_timeout": 400 * SLOWNESS, "cluster_retry_timeout": 2000 * SLOWNESS} | options
         self.all = [Node(start=False, zone=zone, cluster_port=ports.take(), **options, **own()) for zone in f"{EAST} {WEST}".split()]
         self.east, self.west = self.all[:3], self.all[3:]
         self.link = None if round_trip_ms is None else Link(round_trip_ms)
