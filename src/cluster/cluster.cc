@@ -224,7 +224,7 @@ void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
   if (view->is_rehearsal && !side->view->is_rehearsal && side->core->number() == 0) {
     LogWarning(
         "this cluster is a rehearsal: the one that it was recovered from may serve, too, and grant "
-        "the same locks. To take over for good, run --recover again without --rehearsal");
+        "the same locks. Don't use it in production");
   }
   const bool raised = view->version > side->view->version;
   // The newest record of an address counts, and what was heard after it.

@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import os
 import selectors
 import socket
 import threading
@@ -12,6 +13,9 @@ from nodes import members, node_id
 from placed import places
 
 EAST, WEST = "east-a east-b east-c", "west-a west-b west-c"
+# With $HOLDFAST_DISTANT=yes all regions are 80 ms apart, and have many partitions.
+IS_DISTANT = os.environ.get("HOLDFAST_DISTANT") == "yes"
+PARTITIONS = 24 if IS_DISTANT else 4
 
 
 class Link:
@@ -127,10 +131,11 @@ class Regions(contextlib.AbstractContextManager):
     """Three nodes in the east, and three standbys in the west. Without `round_trip_ms` there is no link to cut."""
 
     def __init__(self, round_trip_ms: float | None = None, own=dict, **options):
-        options = {"partitions": 4, "cores": 1, "standby_zones": WEST, "cluster_secret": "secret"} | options
+        options = {"partitions": PARTITIONS, "cores": 1, "standby_zones": WEST, "cluster_secret": "secret"} | options
         options = {"cluster_election_timeout": 400 * SLOWNESS, "cluster_retry_timeout": 2000 * SLOWNESS} | options
         self.all = [Node(start=False, zone=zone, cluster_port=ports.take(), **options, **own()) for zone in f"{EAST} {WEST}".split()]
         self.east, self.west = self.all[:3], self.all[3:]
+        round_trip_ms = max(round_trip_ms or 0, 80) if IS_DISTANT else round_trip_ms
         self.link = None if round_trip_ms is None else Link(round_trip_ms)
         for each in self.all if self.link else ():
             distant = [other.options["cluster_port"] for other in (self.west if each in self.east else self.east)]

@@ -12,15 +12,17 @@ import re
 import shutil
 import time
 
+from backups import restore, take
 from etcd_json import Etcd
 from harness import Server, equal, long, main, ports, refused_start, temp_dir, test, wait_for, working
 from meetings import kill, meet, recover_in_place
 from nodes import cluster, lead_meta, members, node, node_id, raft, spread_leaders
 from placed import copies, placed, places, stay
-from regions import EAST, WEST, Regions, is_at_rest, lag_ms
+from regions import EAST, PARTITIONS, WEST, Regions, is_at_rest, lag_ms
 from slots import key_of
 
-KEYS = [key_of(p, 4) for p in range(4)]
+KEYS = [key_of(p, PARTITIONS) for p in range(4)]  # in the first four partitions of Regions
+KEYS_OF_FOUR = [key_of(p, 4) for p in range(4)]
 
 
 def refused(c, why: str, *request) -> None:
@@ -71,6 +73,36 @@ def a_switch_loses_nothing():
 
 
 @test
+def a_switch_ends_while_a_former_voter_is_down():
+    with Regions() as regions:
+        regions.east[2].kill()
+        with regions.east[0].client() as c:
+            wait_for("it begins", lambda: c.ask("CONFIG", "SET", "standby-zones", EAST) == "OK")
+            west = {node_id(each) for each in regions.west}
+            wait_for("the west votes", lambda: all(row["voters"] == west for row in places(regions.west[0])))
+            wait_for("it is over", lambda: b"cluster_rebalancing:0" in c("CLUSTER", "INFO"))
+
+
+@test
+def a_distant_standby_makes_a_backup_for_which_no_write_crosses_the_link():
+    with Regions(200, partitions=8) as regions, stay(regions.east)[0].client() as c:
+        keys = [key_of(p, 8) for p in range(2)]
+        c("MSET", keys[0], 0, keys[1], 0)
+        equal(c("WAIT", 5, 0), 5)
+
+        def sent_by_standby() -> int:
+            with regions.west[0].client() as standby:
+                return int(standby.info("everything")["forwarded_requests_sent"])
+
+        before = sent_by_standby()
+        with working(lambda: [c("INCR", key) for key in keys]):
+            backup = take(regions.west[0])
+        assert sent_by_standby() - before < 3 * 8, "the standby would have asked each partition three times"
+    first, second = map(int, Server(restore(backup)[0]).client()("MGET", *keys))
+    assert first - second in (0, 1), f"no write is there without the one before it: {first}, {second}"
+
+
+@test
 def bad_values_change_nothing():
     regions = Regions()
     voter, standby = node_id(regions.east[0]), node_id(regions.west[0])
@@ -98,7 +130,7 @@ def standbys_join_and_leave():
     first = node(zone="east", partitions=4, cores=1)
     with first.client() as c:
         c("CONFIG", "SET", "standby-zones", "west", "standby-copies", 1)
-        c("MSET", *[word for key in KEYS for word in (key, 1)])
+        c("MSET", *[word for key in KEYS_OF_FOUR for word in (key, 1)])
         west = [node(first, zone="west", cores=1), node(first, zone="west", cores=1, no_leader_zones="east")]
         wait_for("each has half", lambda: is_at_rest([first], west) and [len(copies(each)) for each in west] == [2, 2])
         changes = [line for line in first.log_text().splitlines() if "members change" in line]
@@ -216,7 +248,7 @@ def a_standby_stores_early_when_memory_is_short():
     wait_for("it stands by", lambda: is_at_rest([first], [standby]))
     with first.client() as c:
         for i in range(200):
-            c("SET", KEYS[i % 4], b"x" * 50_000)
+            c("SET", KEYS_OF_FOUR[i % 4], b"x" * 50_000)
         equal(c("WAIT", 1, 9000), 1)
         assert min(stored(standby)) > 0
 
@@ -229,7 +261,7 @@ def a_full_standby_costs_the_voters_no_key():
     wait_for("it stands by", lambda: is_at_rest(voters, [standby]))
     with stay(voters)[0].client() as c:
         for i in range(200):
-            c("SET", f"{{{KEYS[i % 4]}}}{i}", b"x" * 50_000)
+            c("SET", f"{{{KEYS_OF_FOUR[i % 4]}}}{i}", b"x" * 50_000)
         for _ in range(3):
             has_all_since([standby])
         equal(c("DBSIZE"), 200)
@@ -290,7 +322,7 @@ def disaster_and_way_back(**options):
         report = recover_in_place(west)
         assert "may keep its part" not in report, report
         told = [datetime.datetime.fromisoformat(text + "+00:00").timestamp() for text in re.findall("acknowledged before (.*) UTC", report)]
-        assert len(told) == 5 and min(told) > began + 5, report
+        assert len(told) == PARTITIONS + 1 and min(told) > began + 5, report
         with west[0].client() as c:
             ids = collections.Counter(int(each) for key in KEYS for each in c("SMEMBERS", f"{{{key}}}ids"))
             equal([sum(map(int, c("MGET", *KEYS))), set(ids.values())], [0, {2}], "no transfer is torn")
