@@ -104,6 +104,17 @@ def with_one_master_keys_and_events_come_once():
 
 
 @test
+def a_removed_node_is_neither_ready_nor_a_master():
+    nodes = cluster(partitions=1, cores=1)
+    with nodes[0].client() as c, nodes[2].client() as removed:
+        wait_for("it is removed", lambda: c.ask("CLUSTER", "REMOVENODE", node_id(nodes[2])) == "OK")
+        wait_for("it says so", lambda: str(removed.ask("CLUSTER", "READY")).startswith("CLUSTERDOWN this node was removed"))
+        assert removed.error("ROLE").startswith("CLUSTERDOWN this node was removed")
+        info = removed.info("replication")
+        equal([info["role"], info["master_link_status"]], ["slave", "down"])
+
+
+@test
 def a_removed_node_sends_its_clients_away():
     nodes = cluster(4, partitions=1, cores=2, rebalance="no")
     removed, left = nodes[3], nodes[:3]

@@ -11,8 +11,9 @@ import signal
 import time
 
 from harness import SANITIZER, Client, ReplyError, Server, equal, main, scaled, test, wait_for
-from nodes import cluster, leader_of, node, others
+from nodes import cluster, lead_all, leader_of, node, others, spread_leaders
 from resp import Push, encode
+from slots import key_of
 
 CORES = 2
 
@@ -617,6 +618,46 @@ def transactions_publish_from_every_node():
             equal(c("EXEC"), [i + 1, 1])
         for listener in listeners:
             heard(listener, message("c", f"{i}"))
+
+
+def publishes_in_order(publisher: Client, listener: Client, keys: list[str]) -> None:
+    script = "for _, key in ipairs(KEYS) do redis.call('incr', key) end redis.call('publish', 'news', ARGV[1])"
+    requests = [("PUBLISH", "news", 1), ("EVAL", script, len(keys), *keys, 2), ("PUBLISH", "news", 3), ("EVAL", script, 0, 4), ("PUBLISH", "news", 5)]
+    receivers = publisher("PUBLISH", "news", 0)
+    equal(listener.read(), message("news", 0))
+    replies = publisher.pipeline([("MULTI",), *requests, ("ECHO", "end"), ("EXEC",)])
+    equal(replies[-1], [receivers, None, receivers, None, receivers, b"end"])
+    equal(listener.read_n(5), [message("news", i) for i in range(1, 6)])
+
+
+@test
+def a_transaction_keeps_the_order_of_its_own_messages_and_its_scripts():
+    def check(servers: list[Server]) -> None:
+        with servers[-1].client() as listener:
+            subscribed(listener, "news")
+            for publisher in [c for each in servers for c in spread(each, CORES)]:
+                for keys in ([], [key_of(0, CORES)], [key_of(1, CORES)], [key_of(0, CORES), key_of(1, CORES)]):
+                    publishes_in_order(publisher, listener, keys)
+
+    for alone in both():
+        check([alone])
+    nodes = cluster(cores=CORES, partitions=CORES, rebalance="no")
+    wait_for("all know the cluster's version", lambda: all(int(each.client().info("raft")["cluster_version"]) >= 7 for each in nodes))
+    lead_all(nodes[0], CORES)
+    check(nodes)
+    spread_leaders(nodes)
+    check(nodes)
+
+
+@test
+def a_transaction_that_is_aborted_publishes_nothing():
+    s = server()
+    with s.client() as c, s.client() as listener:
+        subscribed(listener, "news")
+        c.pipeline([("WATCH", "k"), ("SET", "k", 1)])
+        equal(c.pipeline([("MULTI",), ("PUBLISH", "news", "lost"), ("EVAL", "return 1", 0), ("EXEC",)])[-1], None)
+        c("PUBLISH", "news", "next")
+        equal(listener.read(), message("news", "next"))
 
 
 @test
