@@ -9,7 +9,7 @@ import random
 import nodes
 import slots
 from harness import SANITIZER, Server, equal, long, main, scaled, test, wait_for, working
-from resp import Client
+from resp import Client, encode
 
 COLD = {"resident-memory": 1, "flush-interval-ms": 20, "cluster-retry-timeout": 20_000}
 MB = 1 << 20
@@ -191,6 +191,97 @@ def nothing_is_evicted_that_can_go_to_the_disk():
         for i in range(0, 8000, 20):
             c.pipeline([("SET", i + k, "x" * 10_000) for k in range(20)])
         equal(c("DBSIZE"), 8000)
+
+
+VALUES = 300  # of 200 KB each, which is more than twice maxmemory
+LIMIT = ("CONFIG", "SET", "maxmemory", "26mb")  # the least gap that the manual asks for
+SMALL_WRITES = {  # how a value is made, and a change of a few bytes
+    "APPEND": (("SET", "x" * 200_000), ("APPEND", "y")),
+    "SETBIT": (("SET", "x" * 200_000), ("SETBIT", 0, 1)),
+    "HINCRBY": (("HSET", "text", "x" * 200_000), ("HINCRBY", "count", 1)),
+    "SADD": (("SADD", "x" * 200_000), ("SADD", "y")),
+    "ZADD": (("ZADD", 1, "x" * 200_000), ("ZADD", 2, "y")),
+    "JSON.SET": (("JSON.SET", "$", '{"text":"%s"}' % ("x" * 200_000)), ("JSON.SET", "$.n", 1)),
+    "BF.ADD": (("BF.RESERVE", 0.01, 150_000), ("BF.ADD", "y")),
+}
+
+
+def on_keys(words: tuple, numbers=range(VALUES)) -> list[tuple]:
+    return [(words[0], f"k{i}", *words[1:]) for i in numbers]
+
+
+def with_cold_values(words=SMALL_WRITES["APPEND"][0], **options) -> Client:
+    """A client of a server whose store writes only when memory needs that."""
+    server = Server(flush_interval_ms=60_000, **options)
+    with server.client() as c:
+        for request in on_keys(words):
+            c(*request)
+    equal(server.terminate(), 0, "exit code")
+    return server.start(resident_memory="6mb").client()
+
+
+def register_small_write(name: str) -> None:
+    def one():
+        make, change = SMALL_WRITES[name]
+        with with_cold_values(make) as c:
+            c(*LIMIT, "maxmemory-policy", "allkeys-lru")
+            for request in on_keys(change):
+                c(*request)
+            equal((c("DBSIZE"), figure(c, "evicted_keys")), (VALUES, 0))
+
+    one.__name__ = f"{name.lower().replace('.', '_')}_on_cold_values_evicts_nothing"
+    test(120)(one)
+
+
+for command in SMALL_WRITES:
+    register_small_write(command)
+
+
+@test(120)
+def a_pipeline_that_waits_keeps_no_value_in_memory():
+    """The second one begins with the value that the first one gets last."""
+    with with_cold_values(partitions=1, cores=1) as c, Client(c.socket.getpeername()[1]) as second:
+        c(*LIMIT, "maxmemory-policy", "allkeys-lru")
+        for client, numbers in ((c, range(VALUES)), (second, reversed(range(VALUES)))):
+            client.send_raw(b"".join(encode(*request) for request in on_keys(("APPEND", "y"), numbers)))
+        equal(sorted(c.read_n(VALUES) + second.read_n(VALUES)), [200_001] * VALUES + [200_002] * VALUES)
+        equal(figure(c, "evicted_keys"), 0)
+
+
+@long
+@test(120)
+def pipelines_on_cold_values_are_not_refused():
+    for sizes in ({"partitions": 1, "cores": 1}, {"partitions": 4, "cores": 2}):
+        with with_cold_values(**sizes) as c:
+            c(*LIMIT)
+            equal(c.pipeline(on_keys(("APPEND", "y"))), [200_001] * VALUES)
+            touches = zip(on_keys(("GETRANGE", -1, -1)), on_keys(("EXPIRE", 1000)), on_keys(("SETNX", "z")))
+            equal(c.pipeline([request for three in touches for request in three]), [b"y", 1, 0] * VALUES)
+
+
+@test(120)
+def a_burst_of_reads_evicts_nothing():
+    with with_cold_values(hz=1) as c:
+        c(*LIMIT, "maxmemory-policy", "allkeys-lru")
+        c.pipeline(on_keys(("GETRANGE", 0, 0)))
+        c("SET", "one more", 1)
+        equal((c("DBSIZE"), figure(c, "evicted_keys")), (VALUES + 1, 0))
+
+
+@test(120)
+def changed_values_are_bounded_without_maxmemory():
+    with with_cold_values() as c:
+        for request in on_keys(("APPEND", "y")):
+            c(*request)
+            assert figure(c, "used_memory") < 70 * MB
+
+
+@test(120)
+def a_script_may_change_more_cold_values_than_fit():
+    """Its changes can't reach the store before it has the last value."""
+    with with_cold_values() as c:
+        c("EVAL", "for i = 0, ARGV[1] - 1 do redis.call('append', 'k' .. i, 'y') end", 0, VALUES)
+        equal(c.pipeline(on_keys(("GETRANGE", -1, -1))), [b"y"] * VALUES)
 
 
 @long

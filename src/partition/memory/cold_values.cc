@@ -279,7 +279,10 @@ void ColdValues::Hold(Admission admission, HeldRequest request) {
       reasons.emplace_back(awaited::Value{value.record_key});
     }
     std::vector<ValuePin> pins;
-    Pin(admission.missing, &pins);
+    // Pins of all that a pipeline has queued could fill memory while its first request waits. A
+    // later one asks again in its turn, if its values have left by then.
+    const bool is_first = queue.FrontOf(connection) == WaitQueue::Front::kNone;
+    if (is_first) Pin(admission.missing, &pins);
     queue.Add(std::move(connection), std::move(request), std::move(reasons), std::move(pins));
     WantValues(admission.missing, nullptr);
   }
