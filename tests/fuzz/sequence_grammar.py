@@ -15,6 +15,8 @@ FAMILIES = (
 
 # What Redis has got between 7.2 and 8.8: for a redis-server that has it, too.
 NEWER_FAMILIES = ("compare", "bounds", "fields", "combine", "entries")
+# What only a second Holdfast is compared in.
+HOLDFAST_FAMILIES = ("members",)
 # Whose errors its versions say in other words.
 REPHRASED = frozenset(
     "SET DELEX INCREX XNACK HSCAN HGETEX HSETEX HGETDEL HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT XACKDEL XDELEX XREADGROUP XADD XTRIM".split()
@@ -311,6 +313,15 @@ GRAMMAR = {
         XLEN <k>
         XRANGE <k> - +
     """,
+    "members": """
+        SADD <k> <m> [<m>]*
+        SADDEX <k> [(MNX|MXX)] [(EXAT <at>|PXAT <atms>|KEEPTTL)] MEMBERS 2 <m> <m>
+        SPEXPIREAT <k> <atms> [(NX|XX|GT|LT)] MEMBERS 2 <m> <m>
+        SPERSIST <k> MEMBERS 1 <m>
+        SREM <k> <m>
+        SMOVE <k> <k> <m>
+        SUNIONSTORE <k> <k> <k>
+    """,
 }
 
 FIXED = {
@@ -365,7 +376,7 @@ NOT_SENT = re.compile(r"(?i)^(shutdown|debug|monitor|subscribe|psubscribe|client
 PREFIX = {
     "strings": "s", "bits": "s", "hashes": "h", "lists": "l", "sets": "t", "zsets": "z", "geo": "o",
     "streams": "x", "hyperloglog": "p", "sort": "l", "keys": "k",
-    "compare": "s", "bounds": "s", "fields": "h", "combine": "s", "entries": "x",
+    "compare": "s", "bounds": "s", "fields": "h", "combine": "s", "entries": "x", "members": "t",
 }  # fmt: skip
 
 

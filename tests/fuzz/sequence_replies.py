@@ -322,3 +322,30 @@ def reads_of(kind: bytes, key: bytes) -> list[list]:
     for name, *rest in READS.get(kind, []):
         commands.append([*name.split(), key, *map(str, rest)])
     return commands
+
+
+def reads_of_times(kind: bytes, key: bytes, ask) -> list[list]:
+    """The commands that read when the elements of a key expire. `ask` is that of a Side."""
+    if kind not in (b"hash", b"set"):
+        return []
+    lists, reads, block = ("HKEYS", "HPEXPIRETIME", "FIELDS") if kind == b"hash" else ("SMEMBERS", "SPEXPIRETIME", "MEMBERS")
+    names = [name for _, name in ask(0, lists, key)[1]]
+    return [[reads, key, block, str(len(names)), *names]]
+
+
+def same_at_holdfasts(words: list[str], ours, theirs) -> bool:
+    """Whether a Holdfast has read the same as the one that it follows. No difference of KNOWN applies."""
+    if words[0] == "XINFO":
+        return without_local_figures(ours) == without_local_figures(theirs)
+    if words[0] in ("KEYS", "SMEMBERS", "HGETALL"):
+        return same_lists(words[0], words, ours[1], theirs[1])
+    return ours == theirs
+
+
+def without_local_figures(reply):
+    """XINFO's reply without how a stream is kept, and without the times of consumers, which aren't passed on."""
+    kind, items = reply
+    if not isinstance(items, list):
+        return reply
+    local = (*INSIDE, b"seen-time", b"active-time")
+    return kind, [without_local_figures(item) for i, item in enumerate(items) if i == 0 or items[i - 1][1] not in local]
