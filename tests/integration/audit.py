@@ -5,10 +5,11 @@
 import hashlib
 import json
 import re
+import resource
 import shlex
 
 from harness import Server, equal, main, test, wait_for
-from nodes import cluster, node_id, spread_leaders
+from nodes import cluster, lead_meta, node_id, paused, spread_leaders
 from rest_server import RestServer
 
 ADMIN = {"users": "user admin on >pw ~* &* +@all", "log_format": "json"}
@@ -39,6 +40,7 @@ def each_change_has_one_line_and_no_secret():
         ([("ACL", "SETUSER", "u", ">hunter2", f"#{hashed}", "<hunter2", "+get")], "OK", 'ACL SETUSER "u"' + ' "(redacted)"' * 3 + ' "+get"'),
         ([("ACL", "SETUSER", "u", "hunter2")], "ERR", "ACL SETUSER"),
         ([("ACL", "DELUSER", "u")], "OK", 'ACL DELUSER "u"'),
+        ([("ACL", "DELUSER", "u", ">hunter2")], "OK", 'ACL DELUSER "u" "(redacted)"'),
         ([("CONFIG", "SET", "requirepass", "hunter2", "hz", 11)], "OK", 'CONFIG SET "requirepass" "(redacted)" "hz" "11"'),
         ([("CONFIG", "SET", "requirepass", "my", "hunter2", "too")], "ERR", "CONFIG SET"),
         ([("FUNCTION", "LOAD", LIBRARY)], "OK", 'FUNCTION LOAD "#!lua name=lib"'),
@@ -106,6 +108,52 @@ def a_cluster_names_the_client_wherever_its_command_runs():
     wait_for("a leader", lambda: c.ask("CLUSTER", "REMOVENODE", last) == "OK")
     mine = {(line["user"], line["message"]) for line in audited(*nodes) if line["address"] == address_of(c) and line["outcome"] == "OK"}
     equal(mine, {("admin", text) for text in ("FLUSHALL", "FLUSHDB", 'CONFIG SET "maxmemory" "1gb"', f'CLUSTER REMOVENODE "{last}"')})
+
+
+def ask_in_doubt(nodes: list[Server], *words) -> None:
+    """Asks until the first node has proposed it, and has then lost its majority."""
+
+    def is_in_doubt() -> bool:
+        lead_meta(nodes[0])
+        with nodes[0].client() as c, paused(nodes[1]), paused(nodes[2]):
+            return str(c.ask(*words)).startswith("INDOUBT")
+
+    wait_for("it is in doubt", is_in_doubt, 60)
+
+
+@test(120)
+def a_change_in_doubt_has_its_arguments():
+    nodes = cluster(partitions=1, rebalance="no", log_format="json")
+    ask_in_doubt(nodes, "ACL", "SETUSER", "eve", "on", ">hunter2", "~*", "+@all")
+    ask_in_doubt(nodes, "CONFIG", "SET", "maxmemory", "1gb")
+    in_doubt = {line["message"] for line in audited(*nodes) if line["outcome"] == "INDOUBT"}
+    equal(in_doubt, {'ACL SETUSER "eve" "on" "(redacted)" "~*" "+@all"', 'CONFIG SET "maxmemory" "1gb"'})
+    assert all("hunter2" not in each.log_text() for each in nodes)
+
+
+@test(120)
+def rules_that_no_leader_has_checked_show_no_password():
+    nodes = cluster(partitions=1, rebalance="no", log_format="json")
+
+    def is_in_doubt() -> bool:
+        lead_meta(nodes[0])
+        with nodes[1].client() as c, paused(nodes[0]):
+            return str(c.ask("ACL", "SETUSER", "eve", "on", "hunter2", "(+get", "allkeys)")).startswith("INDOUBT")
+
+    wait_for("it is in doubt", is_in_doubt, 60)
+    in_doubt = {line["message"] for line in audited(*nodes) if line["outcome"] == "INDOUBT"}
+    equal(in_doubt, {'ACL SETUSER "eve" "on" "(redacted)" "(+get" "allkeys)"'})
+
+
+@test
+def options_that_were_set_before_a_failure_are_named():
+    (server,) = cluster(1, log_format="json")
+    too_many = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    with server.client() as c:
+        assert "operating system" in c.error("CONFIG", "SET", "maxmemory", "1gb", "maxclients", too_many)
+        equal(c.config("maxmemory"), str(1 << 30))
+    line = audited(server)[-1]
+    equal((line["outcome"], line["message"]), ("ERR", f'CONFIG SET "maxmemory" "1gb" "maxclients" "{too_many}"'))
 
 
 if __name__ == "__main__":

@@ -4,8 +4,9 @@
 # also under: asan tsan
 
 import random
+import time
 
-from harness import Server, equal, long, main, refused_start, scaled, test, wait_for, working
+from harness import Server, equal, long, main, ports, refused_start, scaled, test, wait_for, working
 from nodes import cluster, lead_all, spread_leaders
 from placed import copies, placed, places
 from slots import key_of
@@ -101,7 +102,40 @@ def the_option_never_empties_a_database():
     equal(in_memory(server), "1")
     assert "database 2 stays on disk" in server.log_text() and "FLUSHDB MEMORY" in server.log_text()
     equal(server.client(db=2)("GET", key_of(1, 2)), b"durable")
+    equal(server.client().config("memory-databases"), "1")
     assert "from 0 to 15" in refused_start(["--memory-databases", "16"])
+
+
+@test
+def each_start_says_which_databases_are_in_memory():
+    server = Server(start=False)
+    server.start(memory_databases="0 2", etcd_port=ports.take())
+    for text in ("database 0 is in memory only: ", "database 2 is in memory only: ", "the etcd port doesn't work"):
+        wait_for(text, lambda text=text: text in server.log_text())
+    assert "doesn't name it" not in server.log_text()
+    server.kill()
+    server.start(memory_databases="2")
+    wait_for("a warning", lambda: "database 0 is in memory only, though memory-databases doesn't name it" in server.log_text())
+    assert "FLUSHDB DISK in that database deletes" in server.log_text()
+    with server.client() as c:
+        equal(c.config("memory-databases"), "0 2")
+        c("FLUSHDB", "DISK")
+        equal(c.config("memory-databases"), "2")
+    wait_for("a notice", lambda: "database 0 is durable again" in server.log_text())
+
+
+@test
+def keys_that_have_expired_keep_no_database_on_disk():
+    with Server(partitions=2, enable_debug_command="yes").client() as c:
+        c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        c("SET", "stays", 1, "EX", 1000)
+        c("SET", key_of(0, 2), 1, "PX", 1)
+        c("HSETEX", key_of(1, 2), "PX", 1, "FIELDS", 1, "a", 1)
+        time.sleep(0.01)
+        assert "has keys on disk" in c.error("FLUSHDB", "MEMORY", "IFEMPTY")
+        c("DEL", "stays")
+        equal(c("DBSIZE"), 2)
+        equal((c("FLUSHDB", "MEMORY", "IFEMPTY"), c.config("memory-databases")), ("OK", "0"))
 
 
 @test

@@ -148,6 +148,15 @@ REPLIES = [
     ("HSETEX h FXX FIELDS 1 a 1", 0),
     ("HGETDEL h FIELDS 1 a", [None]),
     ("HGETEX h EX 10 FIELDS 1 a", [None]),
+    ("HSETEX h XX EX 100 FIELDS 1 a 1", 0),
+    ("EXISTS h", 0),
+    ("HSETEX h NX FXX FIELDS 1 a 1", 0),
+    ("HSETEX h EX 100 nx FIELDS 1 a 1", 1),
+    ("HSETEX h NX FIELDS 1 b 2", 0),
+    ("HSETEX h XX FNX FIELDS 1 a 2", 0),
+    ("HSETEX h FNX FIELDS 1 b 2 XX", 1),
+    ("HMGET h a b", [b"1", b"2"]),
+    ("DEL h", 1),
 ]
 ERRORS = [
     ("HEXPIRE h 10 FIELDS 1", "ERR wrong number of arguments for 'hexpire' command"),
@@ -173,7 +182,9 @@ ERRORS = [
     ("HSETEX h FIELDS 0 a 1", "ERR invalid number of fields"),
     ("HSETEX h FNX FXX FIELDS 1 a 1", "ERR Only one of FXX or FNX arguments can be specified"),
     ("HSETEX h EX 10 KEEPTTL FIELDS 1 a 1", "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified"),
-    ("HSETEX h NX FIELDS 1 a 1", "ERR unknown argument: NX"),
+    ("HSETEX h NX XX FIELDS 1 a 1", "ERR Only one of XX or NX arguments can be specified"),
+    ("HSETEX text NX FIELDS 1 a 1", "WRONGTYPE Operation against a key holding the wrong kind of value"),
+    ("HSETEX h GT FIELDS 1 a 1", "ERR unknown argument: GT"),
 ]
 
 

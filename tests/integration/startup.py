@@ -187,6 +187,14 @@ def the_right_one_wins():
 
 
 @test
+def the_variable_of_our_clients_is_no_option():
+    server = Server(start=False)
+    server.launch({"HOLDFAST_NODES": f"127.0.0.1:{server.port}"})
+    server.wait_ready()
+    says(refused_start(["--dir", str(temp_dir())], {"HOLDFAST_NODE": "127.0.0.1:1"}), "HOLDFAST_NODE:", "no such option")
+
+
+@test
 def passwords_in_the_file_are_what_one_sees():
     hidden = "#" + hashlib.sha256(b"wonder").hexdigest()
     file = temp_dir() / "holdfast.yaml"

@@ -9,6 +9,7 @@ import threading
 import time
 
 import nodes
+from clocks import Clock
 from harness import SANITIZER, Client, Server, equal, main, scaled, test, wait_for
 from loop_time import loop_clock
 from resp import Closed, ReplyError
@@ -586,6 +587,58 @@ def workers_that_wait_are_listed():
         nodes.leader_of([follower, third])
         wait_for("one is added", lambda: client.ask("XADD", "jobs", "1-0", "job", "x") == b"1-0")
         equal(worker.read(), [[b"jobs", [[b"1-0", [b"job", b"x"]]]]])
+
+
+ATTEMPTS = {
+    b"polls": ("XREADGROUP", "GROUP", "g", "polls", "STREAMS", "jobs", ">"),
+    b"waits": ("XREADGROUP", "GROUP", "g", "waits", "BLOCK", 1, "STREAMS", "jobs", ">"),
+    b"claims": ("XCLAIM", "jobs", "g", "claims", 0, "9-9"),
+    b"scans": ("XAUTOCLAIM", "jobs", "g", "scans", 0, 0),
+}
+
+
+def seen_times(client: Client) -> dict[bytes, int]:
+    group = mapped(mapped(client("XINFO", "STREAM", "jobs", "FULL"))[b"groups"][0])
+    return {row[b"name"]: row[b"seen-time"] for row in map(mapped, group[b"consumers"])}
+
+
+def make_consumers(client: Client) -> dict[bytes, int]:
+    """Returns when they were seen, which is in the past."""
+    client("XGROUP", "CREATE", "jobs", "g", 0, "MKSTREAM")
+    for name in (*ATTEMPTS, b"dead"):
+        client("XGROUP", "CREATECONSUMER", "jobs", "g", name)
+    time.sleep(0.01)
+    return seen_times(client)
+
+
+@test
+def a_consumer_that_asks_in_vain_is_not_idle():
+    with Server().client() as client:
+        before = make_consumers(client)
+        written = client.info("raft")["partition_0"]
+        for words in ATTEMPTS.values():
+            client(*words)
+        equal(client.info("raft")["partition_0"], written)
+        equal({name for name, ms in seen_times(client).items() if ms > before[name]}, set(ATTEMPTS))
+        rows = {row[b"name"]: row for row in map(mapped, client("XINFO", "CONSUMERS", "jobs", "g"))}
+        for name in ATTEMPTS:
+            assert rows[name][b"idle"] < rows[b"dead"][b"idle"] and rows[name][b"inactive"] == -1, rows
+
+
+@test
+def an_attempt_is_stored_once_a_minute_and_ends_no_watch():
+    server = Server()
+    clock = Clock(server)
+    with server.client() as client, server.client() as watcher:
+        before = make_consumers(client)
+        watcher("WATCH", "jobs")
+        clock.set_ahead(3600)
+        for words in ATTEMPTS.values():
+            client(*words)
+        equal(watcher.pipeline([("MULTI",), ("XLEN", "jobs"), ("EXEC",)])[-1], [0])
+    clock.restart()
+    with server.client() as client:
+        equal({name for name, ms in seen_times(client).items() if ms > before[name] + 3_000_000}, set(ATTEMPTS))
 
 
 def added_from(reply) -> list[bytes]:

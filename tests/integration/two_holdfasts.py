@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from harness import Server, equal, main, test, wait_for
+from harness import Server, equal, long, main, test, wait_for
 from nodes import cluster, leader_of, others
 from redis_servers import Redis, content, fill
 from slots import key_of
@@ -167,6 +167,60 @@ def a_redis_takes_over_whatever_is_in_use():
     switch(source, redis)
     gets_writes(redis, source)
     assert "replication_warning" not in info(source) and WARNING not in source.log_text()
+
+
+LATER = 4_000_000_000_000
+SCRIPTED = f"""
+    XADD jobs 1-1 f v; XADD jobs 2-1 f v; XGROUP CREATE jobs g 0; XREADGROUP GROUP g c COUNT 1 STREAMS jobs >
+    XGROUP CREATE jobs h $; XGROUP SETID jobs h 0 ENTRIESREAD 0; XREADGROUP GROUP h c NOACK STREAMS jobs >; COPY jobs copy
+    HSET h a 1 b 2 c 3; HPEXPIREAT h {LATER} FIELDS 2 a b; HPERSIST h FIELDS 1 b; HINCRBY h a 1; HSET h c 4; RENAME h hash
+    SADD set a b; SPEXPIREAT set {LATER} MEMBERS 2 a b; SPERSIST set MEMBERS 1 b
+    RPUSH list a c c; LINSERT list BEFORE c b; LINSERT list AFTER c d"""
+READS = """
+    XINFO GROUPS jobs; XPENDING jobs g; XINFO GROUPS copy; XPENDING copy g; HMGET hash a b c; HPEXPIRETIME hash FIELDS 3 a b c
+    SPEXPIRETIME set MEMBERS 2 a b; LRANGE list 0 -1"""
+
+
+def run_all(server: Server, commands: str) -> list:
+    with server.client() as c:
+        return [c(*words.split()) for words in commands.strip().replace("\n", ";").split(";")]
+
+
+@test
+def what_is_sent_as_scripts_is_followed():
+    source = Server(partitions=2, cores=2)
+    replica = follow(source, Server(partitions=3, cores=2))
+    run_all(source, SCRIPTED)
+    gets_writes(source, replica)
+    assert "can't be followed" not in replica.log_text(), replica.log_tail()
+    equal(run_all(replica, READS), run_all(source, READS))
+    switch(source, replica)
+
+
+@test
+def a_transaction_that_is_refused_in_its_middle_leaves_nothing():
+    for partitions in (1, 2):
+        source = Server(databases=20)
+        accounts = (key_of(0, 2), key_of(1, 2))
+        source.client()("MSET", accounts[0], 70, accounts[1], 30)
+        replica = follow(source, Server(partitions=partitions, cores=2))
+        run_all(source, f"MULTI; DECRBY {accounts[0]} 30; SELECT 17; SET far 1; SELECT 0; INCRBY {accounts[1]} 30; EXEC")
+        wait_for("it says why", lambda replica=replica: "it uses database 17" in info(replica).get("master_link_error", ""))
+        with replica.client() as c:
+            equal(c("REPLICAOF", "NO", "ONE"), "OK")
+            equal(c("MGET", *accounts), [b"70", b"30"])
+        equal(replica.restart().client()("MGET", *accounts), [b"70", b"30"])
+
+
+@long
+@test
+def a_new_copy_follows_a_refusal():
+    source = Server(databases=20)
+    replica = follow(source, Server())
+    run_all(source, "MULTI; SET first 1; SELECT 17; SET far 1; DEL far; SELECT 0; SET second 2; EXEC")
+    wait_for("it says why", lambda: "it uses database 17" in info(replica).get("master_link_error", ""))
+    wait_for("it has all", lambda: replica.client().ask("MGET", "first", "second") == [b"1", b"2"], 60)
+    gets_writes(source, replica)
 
 
 if __name__ == "__main__":
