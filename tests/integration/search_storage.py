@@ -246,6 +246,29 @@ def the_indexes_of_a_followed_redis_are_made_as_far_as_possible():
         redis.shutdown()
 
 
+def begin_endless_search(at: Server, leader: Client) -> Client:
+    leader.pipeline([("HSET", f"k:many{i}", "t", i) for i in range(20_000)])
+    uses, slow = info(leader, "i")["number_of_uses"], at.client()
+    slow.send("FT.SEARCH", "i", "@t:{tea" + "|*x*" * 60_000 + "}", "TIMEOUT", 2**31 - 1)
+    wait_for("it has begun", lambda: info(leader, "i")["number_of_uses"] > uses)
+    return slow
+
+
+def searches_ended(c: Client) -> int:
+    return int(c.info("commandstats").get("cmdstat_ft.search", "calls=0").split(",")[0].removeprefix("calls="))
+
+
+@test
+def a_search_ends_when_its_client_has_left():
+    for partitions in (1, 4):
+        server, c = shop(partitions=partitions)
+        begin_endless_search(server, c).close()
+        wait_for("it has ended", lambda c=c: searches_ended(c) == 1)
+        with begin_endless_search(server, c):
+            c("CLIENT", "KILL", "TYPE", "normal")
+            wait_for("it has ended", lambda c=c: searches_ended(c) == 2)
+
+
 @long
 @test(300)
 def a_timeout_may_be_longer_than_a_minute():

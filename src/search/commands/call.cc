@@ -1,11 +1,14 @@
 #include "search/commands/call.h"
 
 #include <algorithm>
+#include <atomic>
+#include <memory>
 #include <utility>
 
 #include "access/acl_check.h"
 #include "base/protocol.h"
 #include "engine/core.h"
+#include "engine/engine.h"
 #include "partition/partition.h"
 #include "search/commands/parts.h"
 
@@ -15,14 +18,42 @@ namespace {
 constexpr uint64_t kStepsPerIndexedKey = 32;
 // For a command that can't give way. A longer one would cost its node the leadership.
 constexpr int64_t kLongestStallMs = 100;
-// For a timeout of 0. There is a limit, since a search goes on when its client has left.
-constexpr int64_t kLimitOfZeroMs = 60'000;
+// For a timeout of 0, and the most in a transaction or script: that has its partitions for itself,
+// and may be impossible to end.
+constexpr int64_t kUsualLimitMs = 60'000;
 
 constexpr std::string_view kStillIndexing =
     "TRYAGAIN the index is still being built; nothing was applied";
 
 struct StartsOver {};
 struct Defers {};
+
+// Asks a client's core now and then whether the client is still there. One of another node always
+// counts as there. Only on the thread of the core that it was made for.
+class ClientWatch {
+ public:
+  ClientWatch(engine::CoreState* core, const engine::Caller& caller, int64_t now_ms)
+      : core_(core), client_(caller.client), client_core_(caller.client_core), asked_ms_(now_ms) {}
+
+  bool HasLeft(int64_t now_ms) {
+    constexpr int64_t kAskEveryMs = 1000;
+    if (client_ != 0 && now_ms - asked_ms_ >= kAskEveryMs) {
+      asked_ms_ = now_ms;
+      engine::Core* const home = &core_->engine().core(client_core_);
+      core_->Post(client_core_, [home, client = client_, has_left = has_left_] {
+        *has_left = home->FindClient(client) == nullptr;
+      });
+    }
+    return *has_left_;
+  }
+
+ private:
+  engine::CoreState* core_;
+  uint64_t client_;
+  uint32_t client_core_;
+  int64_t asked_ms_;
+  std::shared_ptr<std::atomic<bool>> has_left_ = std::make_shared<std::atomic<bool>>(false);
+};
 
 std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
   std::vector<engine::Partition*> partitions = ctx.partitions();
@@ -36,11 +67,12 @@ std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
 
 }  // namespace
 
-int64_t LimitOf(int64_t timeout_ms) { return timeout_ms == 0 ? kLimitOfZeroMs : timeout_ms; }
+int64_t LimitOf(int64_t timeout_ms) { return timeout_ms == 0 ? kUsualLimitMs : timeout_ms; }
 
 void ThrowTimeout(int64_t limit_ms) {
   throw Error{"ERR Timeout limit was reached after " + std::to_string(limit_ms) +
-              " ms: use a narrower query or, with FT.SEARCH and FT.AGGREGATE, a longer TIMEOUT"};
+              " ms: use a narrower query or, with FT.SEARCH and FT.AGGREGATE, a longer TIMEOUT. "
+              "MULTI and scripts allow 60000 at most"};
 }
 
 void ThrowNoRights(uint8_t access) {
@@ -109,7 +141,8 @@ bool Call::AskForTime() const {
 }
 
 int64_t Call::LimitMs(bool gives_way) const {
-  return gives_way ? LimitOf(timeout_ms) : kLongestStallMs;
+  if (!gives_way) return kLongestStallMs;
+  return std::min(LimitOf(timeout_ms), ctx.caller.in_transaction ? kUsualLimitMs : INT64_MAX);
 }
 
 bool Call::IsOutOfTime() const {
@@ -213,13 +246,17 @@ void Call::Answer(Snapshot snapshot, Read read) {
   } catch (const Defers&) {
     ctx.reply.out()->resize(reply_begin_);
   }
+  ClientWatch client(ctx.partition().host()->core(), ctx.caller, began_ms_);
   ctx.Defer([kept = std::move(snapshot), read = std::move(read), began_ms = began_ms_,
-             limit_ms = LimitMs(/*gives_way=*/true), &clock = ctx.partition().host()->clock()](
-                resp::Writer& reply, absl::FunctionRef<bool()> give_way) mutable {
+             client = std::move(client), limit_ms = LimitMs(/*gives_way=*/true),
+             &clock = ctx.partition().host()->clock()](resp::Writer& reply,
+                                                       absl::FunctionRef<bool()> give_way) mutable {
     const auto look_later = [&](uint64_t) {
       if (!give_way()) return;
       kept.CheckIntact();
-      if (clock.MonotonicMs() - began_ms > limit_ms) ThrowTimeout(limit_ms);
+      const int64_t now_ms = clock.MonotonicMs();
+      if (now_ms - began_ms > limit_ms) ThrowTimeout(limit_ms);
+      if (client.HasLeft(now_ms)) throw Error{"ERR the client of this search has left"};
     };
     try {
       kept.CheckIntact();
