@@ -9,6 +9,8 @@ from distributed_loads import KEYS, apart, transaction
 from harness import Client, Server, equal, main, scaled, test, wait_for
 from json_model import Documents, text
 from nodes import cluster, hand_over, leader_of, others
+from resp import encode
+from shapes import settled
 
 # It selects all members, in a time that is the square of the size of the array `heavy`, if there is one.
 SLOW_PATH = "$[?count($.heavy[?count($.heavy[*]) > 0]) >= 0]"
@@ -108,6 +110,58 @@ def a_pipeline_keeps_its_order_at_each_node():
         slow = begin(leader, "JSON.GET", "k", SLOW_PATH)
         hand_over(c, others(nodes, leader)[0])
         equal(slow.read(), expected)
+
+
+def send_read_and_write(c: Client, admin: Client, key: str) -> None:
+    """The write may run before the read ends."""
+    c("JSON.SET", key, "$", text({"heavy": [0] * 500, "n": 1}))
+    before = hits(admin)
+    c.send_raw(encode("JSON.GET", key, SLOW_PATH) + encode("JSON.SET", key, "$.n", 2))
+    wait_for("the read has begun", lambda: hits(admin) > before)
+
+
+def check_read_and_write(c: Client) -> None:
+    equal(c.read_n(2), [text([[0] * 500, 1]), "OK"])
+
+
+@test
+def a_long_read_keeps_its_place_through_a_split():
+    server = Server(partitions=2, cores=2, rebalance="no")
+    admin, clients = server.client(), {key: server.client() for key in KEYS}
+    for partition in (0, 1):
+        for key, c in clients.items():
+            send_read_and_write(c, admin, key)
+        admin("CLUSTER", "SPLIT", partition)
+        for c in clients.values():
+            check_read_and_write(c)
+        settled(server)
+
+
+@test
+def a_long_read_keeps_its_place_through_a_change_of_leader():
+    nodes = cluster(partitions=1, cluster_retry_timeout=20_000, rebalance="no")
+    for _ in range(5):
+        leader = leader_of(nodes)
+        successor, follower = others(nodes, leader)
+        with leader.client() as admin, follower.client() as c:
+            send_read_and_write(c, admin, "k")
+            hand_over(admin, successor)
+            check_read_and_write(c)
+
+
+@test
+def waiting_reads_keep_little_beside_maxmemory():
+    server = Server(partitions=1, cores=1, maxmemory="50mb")
+    c, script = server.client(), server.client()
+    c("JSON.SET", "doc", "$", text({"heavy": [0] * 100_000, "allows more steps": "x" * 5_000_000}))
+    reads = [begin(server, "JSON.GET", "doc", SLOW_PATH) for _ in range(2)]
+    equal(script("EVAL", "return 1", 1, "k"), 1)
+    # There is no room for a third snapshot, so this one is a long command, which a write of its key waits for.
+    reads.append(begin(server, "JSON.GET", "doc", SLOW_PATH))
+    script.send("DEL", "doc")
+    for _ in range(20):
+        equal(c("INCR", "n") > 0 and c("EXISTS", "doc"), 1)
+    server.kill()
 
 
 @test

@@ -10,7 +10,7 @@
 namespace holdfast::json {
 
 // `looked_up`: how many of its keys the command has read already, which count as a hit or miss only
-// once. False: there is no room for it, or it has too many keys. REQUIRES: ctx.MayDefer().
+// once. False: there is no room for it, or its snapshot would take long. REQUIRES: ctx.MayDefer().
 [[nodiscard]] bool DeferRead(engine::ExecContext& ctx, ReadCall::Handler handler, size_t looked_up);
 
 }  // namespace holdfast::json

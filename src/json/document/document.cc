@@ -31,7 +31,7 @@ bool Document::ApplyEdit(std::string_view bytes) {
   Edit edit;
   if (!edit.Decode(bytes)) return false;
   if (auto* const node = std::get_if<std::shared_ptr<Node>>(&content_.form_)) {
-    if (node->use_count() > 1) *node = std::make_shared<Node>(**node);
+    if (IsShared(*node)) *node = std::make_shared<Node>(**node);
     return (*node)->Apply(edit);
   }
   auto& text = std::get<std::string>(content_.form_);

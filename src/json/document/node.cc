@@ -216,7 +216,7 @@ bool Node::RemoveMember(Run* run, const Step& step, const Edit& edit) {
 }
 
 Node::Run* Node::Unshare(Run* run) {
-  if (run->weak_from_this().use_count() == 1) return run;
+  if (!IsShared(run->shared_from_this())) return run;
   const auto copy = std::make_shared<Run>();
   copy->text = run->text;
   copy->count = run->count;

@@ -35,6 +35,14 @@ inline bool IsLargeContainer(std::string_view text) {
   return text.size() > kMostRunBytes && IsContainer(text);
 }
 
+// Whether the object has more than one owner besides `copy`. Another may just have let go on
+// another thread, after a split. The end of `copy` orders that thread's reads before this one's
+// writes.
+template <typename T>
+bool IsShared(std::shared_ptr<T> copy) {  // NOLINT(performance-unnecessary-value-param)
+  return copy.use_count() > 2;
+}
+
 class Node {
  public:
   // nullptr when the text is damaged. REQUIRES: IsLargeContainer(text).

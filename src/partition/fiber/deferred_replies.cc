@@ -25,6 +25,25 @@ struct Unwanted {};
 }  // namespace
 
 struct DeferredReplies::Reply {
+  // What has become of a gate while its reply was being written. Under its partition's core lock.
+  struct WatchedGate {
+    enum class State : uint8_t { kClosed, kOpen, kLost };
+
+    PartitionGate where;
+    State state = State::kClosed;
+  };
+
+  class GateWatcher final : public GateWaiter {
+   public:
+    explicit GateWatcher(std::shared_ptr<WatchedGate> gate) : gate_(std::move(gate)) {}
+
+    void OnGateOpen() override { gate_->state = WatchedGate::State::kOpen; }
+    void OnGateLost(bool /*proposed*/) override { gate_->state = WatchedGate::State::kLost; }
+
+   private:
+    const std::shared_ptr<WatchedGate> gate_;
+  };
+
   Reply(const ExecContext& context, DeferredJob the_job)
       : command(context.command),
         args(context.args),
@@ -35,6 +54,46 @@ struct DeferredReplies::Reply {
   ~Reply() {
     is_wanted = false;
     if (fiber != nullptr && !fiber->idle()) CHECK(fiber->Resume());
+  }
+
+  // A search reads the indexes of its partitions, so it ends with their leadership. Its client's
+  // later requests wait, so the next leader may run it. Any other read may have been followed by
+  // writes, which a repetition would see. So it goes on after a split or a change of leader.
+  bool MayGoOn() const {
+    if (command.searches()) {
+      return std::ranges::equal(partitions, periods, {}, &Partition::ready_period);
+    }
+    const auto is_lost = [](const auto& gate) { return gate->state == WatchedGate::State::kLost; };
+    return std::ranges::none_of(gates, is_lost);
+  }
+
+  void Refuse() {
+    result = {};
+    result.executed = false;
+    result.refusal = kTryAgain;
+    result.may_repeat = command.searches() && !std::ranges::all_of(partitions, &Partition::ready);
+  }
+
+  // Takes the gates out of the result, and has them watched.
+  void WatchGates() {
+    for (const PartitionGate& closed : result.ClosedGates()) {
+      gates.push_back(std::make_shared<WatchedGate>(WatchedGate{closed}));
+      closed.partition->WaitAt(closed.gate, std::make_unique<GateWatcher>(gates.back()));
+    }
+    result.gate = {};
+    result.others.clear();
+  }
+
+  // Puts back those that the reply still has to wait for.
+  void ReturnClosedGates() {
+    for (const auto& gate : gates) {
+      if (gate->state != WatchedGate::State::kClosed) continue;
+      if (gate->where.partition == result.partition) {
+        result.gate = gate->where.gate;
+      } else {
+        result.others.push_back(gate->where);
+      }
+    }
   }
 
   // Runs on the fiber.
@@ -67,6 +126,7 @@ struct DeferredReplies::Reply {
   std::vector<std::shared_ptr<char>> kept;
   DeferredJob job;
   ExecResult result;
+  std::vector<std::shared_ptr<WatchedGate>> gates;  // none for a search
   LongRuns::OnOver done;
 
   std::unique_ptr<Fiber> fiber;
@@ -89,7 +149,9 @@ void DeferredReplies::Add(const ExecContext& context, DeferredJob job) {
 }
 
 ExecResult DeferredReplies::Suspend(ExecResult result) {
-  replies_.back()->result = std::exchange(result, {});
+  Reply& reply = *replies_.back();
+  reply.result = std::exchange(result, {});
+  if (!reply.command.searches()) reply.WatchGates();
   result.suspended = true;
   return result;
 }
@@ -134,11 +196,8 @@ void DeferredReplies::Continue() {
 }
 
 bool DeferredReplies::RunSlice(Reply* reply) {
-  if (!std::ranges::equal(reply->partitions, reply->periods, {}, &Partition::ready_period)) {
-    reply->result = {};
-    reply->result.executed = false;
-    reply->result.refusal = kTryAgain;
-    reply->result.may_repeat = !std::ranges::all_of(reply->partitions, &Partition::ready);
+  if (!reply->MayGoOn()) {
+    reply->Refuse();
     return true;
   }
   const Clock& clock = partition_->host()->clock();
@@ -150,6 +209,7 @@ bool DeferredReplies::RunSlice(Reply* reply) {
       fiber.idle() ? fiber.Run([reply, &clock] { reply->Write(clock); }) : fiber.Resume();
   reply->took_ns += clock.MonotonicNs() - begin_ns;
   if (!is_over) return false;
+  reply->ReturnClosedGates();
   partition_->Account({&reply->command, reply->args.args(), reply->db}, reply->caller.get(),
                       reply->took_ns, reply->bytes);
   return true;
