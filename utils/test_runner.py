@@ -41,7 +41,7 @@ COUNTS = [
 SKIPPED = re.compile(r"^skipped +(\S.*: .+)")
 
 # What doctest, the scripts, Redis's suite and the sanitizers say of a failure.
-FAILURE = re.compile(r"ERROR: |FAILED|^Traceback|^\w*Error: |^    - |WARNING: ThreadSanitizer|runtime error:")
+FAILURE = re.compile(r"ERROR: |FAILED|^Traceback|^(    )?[\w.]*Error: |^    - |WARNING: ThreadSanitizer|runtime error:")
 
 SANITIZER_OPTIONS = {
     # Not the default exit code, 1, which tests expect of a program that refuses something.

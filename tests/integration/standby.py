@@ -302,7 +302,8 @@ def lose_the_east(regions: Regions) -> list[float]:
             times.append(time.time())
 
         with working(transfer):
-            wait_for("the stores have some", lambda: all(max(stored(each)) > 300 for each in regions.west))
+            holders = [each for each in regions.west if not set(copies(each)).isdisjoint(range(4))]
+            wait_for("the stores have some", lambda: all(max(stored(each)) > 300 for each in holders))
             regions.link.cut_off.add(regions.east[1].options["cluster_port"])
             wait_for("one partition lags", lambda: max(map(lag_ms, regions.west)) > 2000)
     for each in regions.east:
@@ -335,6 +336,9 @@ def disaster_and_way_back(**options):
             shutil.rmtree(each.directory)
             each.start()
         wait_for("the east stands by", lambda: members(west[0], 6) and is_at_rest(west, east))
+        # The wait for a copy counts as lag, and the cluster hears a moment later that it is over.
+        with west[0].client() as c:
+            wait_for("none lags", lambda: " lags: " not in str(c.ask("CONFIG", "SET", "standby-zones", WEST)))
         regions.switch(east)
         for each in west:
             each.kill()
