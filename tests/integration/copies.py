@@ -32,6 +32,22 @@ def an_acknowledged_write_has_a_copy_while_others_write():
 
 
 @test
+def a_long_wait_asks_one_partition_at_a_time():
+    nodes = cluster(partitions=16, cores=1, rebalance="no")
+    lead_all(nodes[0], 16)
+    nodes[2].kill()
+    with nodes[0].client() as c:
+        c.pipeline(("SET", key_of(p, 16), 1) for p in range(16))
+        c("CONFIG", "RESETSTAT")
+        equal(c("WAIT", 2, 3000), 1)
+        questions = int(c.info("commandstats")["cmdstat_cluster|wait"].split(",")[0].removeprefix("calls="))
+        assert questions < 3 * 16, f"{questions}: only the first round and the last are for all"
+        c.send("WAIT", 2, 0)
+        nodes[2].start()
+        equal(c.read(), 2)
+
+
+@test
 def a_wait_outlasts_a_leader_with_a_longer_log():
     nodes = cluster(partitions=1, cores=1, rebalance="no", cluster_election_timeout=3000)
     old = leader_of(nodes)

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -86,6 +87,9 @@ int64_t CopiesOfCommit(Core& core, uint32_t partition) {
 // Each leader counts the copies of the entry at which its log ended when it was first asked. That
 // entry may be another client's, and not committed yet. So however short the timeout is, the last
 // round waits for the commit, or else an acknowledged write would seem to have no copy.
+//
+// A question takes memory at both ends. So after a round that has left partitions without enough
+// copies, only one of them is asked, until it has them.
 class CopiesQuestion final : public engine::ClientWait,
                              public std::enable_shared_from_this<CopiesQuestion> {
  public:
@@ -97,8 +101,7 @@ class CopiesQuestion final : public engine::ClientWait,
         wanted_(wanted),
         of_redis_(of_redis),
         deadline_ms_(timeout_ms == 0 ? 0 : NowMs() + timeout_ms),
-        done_(std::move(done)),
-        askers_(&deferred_->home()) {
+        done_(std::move(done)) {
     slot = deferred_->slot();
     is_brief = true;
   }
@@ -113,21 +116,28 @@ class CopiesQuestion final : public engine::ClientWait,
     if (counts_.empty() || map_epoch_ != map.epoch()) {
       map_epoch_ = map.epoch();
       counts_.clear();
+      lacking_ = kNoPartition;
       redis_ = {};
       for (const uint32_t id : map.partition_ids()) counts_[id];
     }
     is_last_round_ = IsOver();
     has_failed_ = false;
-    const int64_t wanted = is_last_round_ ? 0 : WantedOfNodes();
+    const int64_t wanted = WantedOfNodes();
     // Asks in slices of time, so as to notice when the client is gone.
     int64_t slice_ms = kSliceMs;
     if (deadline_ms_ != 0 && !is_last_round_) {
       slice_ms = std::clamp<int64_t>(deadline_ms_ - NowMs(), 1, kSliceMs);
     }
+    const bool asks_one = !is_last_round_ && !anew && counts_.contains(lacking_) &&
+                          counts_.at(lacking_).copies < wanted;
+    is_partial_round_ = asks_one && counts_.size() > 1;
+    askers_.emplace(&Home());
     missing_ = 1;  // the round doesn't end before all are asked
     for (const auto& [partition, count] : counts_) {
-      const int64_t copies = std::max(wanted, CopiesOfCommit(Home(), partition));
-      if (anew || !count.Has(copies)) AskLeader(partition, copies, slice_ms);
+      if (asks_one && partition != lacking_) continue;
+      const int64_t of_commit = CopiesOfCommit(Home(), partition);
+      if (!anew && count.Has(std::max(wanted, of_commit))) continue;
+      AskLeader(partition, is_last_round_ ? of_commit : std::max(wanted, of_commit), slice_ms);
     }
     NoteAnswer();
   }
@@ -149,6 +159,7 @@ class CopiesQuestion final : public engine::ClientWait,
  private:
   static constexpr int64_t kSliceMs = 500;
   static constexpr uint64_t kPauseMs = 20;
+  static constexpr uint32_t kNoPartition = UINT32_MAX;
 
   // What the leaders of one partition have answered.
   struct Count {
@@ -186,10 +197,10 @@ class CopiesQuestion final : public engine::ClientWait,
                                       std::to_string(copies), std::to_string(slice_ms)};
     if (count.index > 0) words.push_back(std::to_string(count.index));
     ++missing_;
-    askers_.Of(partition).Call(std::move(words),
-                               [self = shared_from_this(), partition](const resp::Reply& reply) {
-                                 self->Take(partition, reply);
-                               });
+    askers_->Of(partition).Call(std::move(words),
+                                [self = shared_from_this(), partition](const resp::Reply& reply) {
+                                  self->Take(partition, reply);
+                                });
   }
 
   void Take(uint32_t partition, const resp::Reply& reply) {
@@ -212,6 +223,7 @@ class CopiesQuestion final : public engine::ClientWait,
   }
 
   void EndRound() {
+    askers_.reset();
     if (!GoesOn()) return;
     if (map_epoch_ != Home().engine().map().epoch()) return Ask();
     const bool is_over = IsOver();
@@ -223,11 +235,13 @@ class CopiesQuestion final : public engine::ClientWait,
       lacks_wanted |= count.copies < wanted || (of_redis_ && count.index == 0);
       lacks_commit |= !count.Has(CopiesOfCommit(Home(), partition));
       least_ = std::min(least_, count.copies);
+      if (!is_partial_round_ && count.copies < wanted) lacking_ = partition;
       if (count.index != 0) redis_.ends.emplace(partition, count.index);
     }
     if (lacks_wanted && !is_over) return Ask();
     // A partition without a leader would take its time once more.
-    if (lacks_commit && is_over && !is_last_round_ && !has_failed_) return Ask();
+    const bool may_be_more = lacks_commit || (is_partial_round_ && lacks_wanted);
+    if (may_be_more && is_over && !is_last_round_ && !has_failed_) return Ask();
     if (!of_redis_ || least_ >= wanted_ || redis_.ends.size() < counts_.size()) {
       return Finish(least_);
     }
@@ -256,12 +270,14 @@ class CopiesQuestion final : public engine::ClientWait,
   const bool of_redis_;
   int64_t deadline_ms_;
   const Done done_;
-  engine::PartitionAskers askers_;
+  std::optional<engine::PartitionAskers> askers_;  // of the present round
   uint32_t map_epoch_ = 0;
   std::map<uint32_t, Count> counts_;  // by partition of that map
   size_t missing_ = 0;                // answers of the present round
   bool has_failed_ = false;           // one of its answers was an error
   bool is_last_round_ = false;        // it began when the time was up
+  bool is_partial_round_ = false;     // it asks only `lacking_`
+  uint32_t lacking_ = kNoPartition;   // the partition for which the question waits
   int64_t least_ = 0;                 // of counts_, as of the last round
   RedisCopies redis_;
   bool has_ended_ = false;
