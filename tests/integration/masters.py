@@ -112,6 +112,7 @@ def a_removed_node_is_neither_ready_nor_a_master():
         assert removed.error("ROLE").startswith("CLUSTERDOWN this node was removed")
         info = removed.info("replication")
         equal([info["role"], info["master_link_status"]], ["slave", "down"])
+        equal(removed("HELLO", 3)[b"role"], b"replica")
 
 
 @test

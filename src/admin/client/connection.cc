@@ -112,7 +112,7 @@ void Hello(SessionContext& ctx) {
   reply.Bulk("mode");
   reply.Bulk("standalone");
   reply.Bulk("role");
-  reply.Bulk("master");
+  reply.Bulk(client.core->redirect_after_removal ? "replica" : "master");
   reply.Bulk("modules");
   WriteModules(reply);
   if (zone.empty()) return;
