@@ -34,6 +34,8 @@ constexpr size_t kHeadroom = 128;
 constexpr size_t kMostBesides = 128 * 1024;
 // How long the client of a closing connection may pause in reading its last replies.
 constexpr uint64_t kCloseDeadlineMs = 5000;
+// How long it may take for all of them.
+constexpr int64_t kLongestClosingMs = 60'000;
 // Bytes of replies that a client may have been sent without reading them before the next one waits.
 // More than a connection's buffers in the kernel take, so that a client that reads never waits.
 constexpr size_t kMostUnreadBytes = size_t{16} << 20;
@@ -154,8 +156,14 @@ bool Session::OnInputEnded() {
 void Session::LeaveWithoutWaiting() {
   close_after_reply = true;
   MarkDirty();
-  core->forwarding().CancelHolding(id);
-  if (wait() == nullptr) return;
+  if (wait() == nullptr) {
+    // Only a blocking request that holds the client is cancelled: earlier ones keep their replies.
+    const engine::Pipeline* const pipeline = core->forwarding().FindPipeline(id);
+    if (pipeline == nullptr) return;
+    const std::shared_ptr<engine::Operation> last = pipeline->operations.back();
+    if (last->holds_client && last->blocks()) last->Cancel();
+    return;
+  }
   const uint64_t slot = wait()->slot;
   if (slot != 0) replies.FillNothing(slot);
   CancelWait();
@@ -447,7 +455,9 @@ void Session::Flush() {
   if (may_end && !(close_after_reply && replies.empty())) connection_.HoldBack(false);
   if (replies.empty()) {
     if (close_after_reply && !MayReadToEnd()) {
+      NoteMemory();
       closing = true;
+      last_interaction_ms = core->clock().MonotonicMs();
       connection_.CloseAfterWrite(kCloseDeadlineMs);
     } else if (moves_ && !dirty && connection_.pending_bytes() == 0 && !connection_.closing()) {
       // Not when the write above has found the client gone, nor before the end of the turn, since
@@ -536,7 +546,7 @@ void Session::OnEncrypted() {
 // ---- The end
 
 void Session::Close(std::string_view why) {
-  if (closing) return;
+  if (is_closed()) return;
   LogVerbose("client {}: {}", address, why);
   closing = true;
   Note(0);
@@ -552,6 +562,7 @@ void Session::OnClosed(net::CloseReason reason) {
 }
 
 void Session::Check(int64_t now_ms) {
+  if (closing && now_ms - last_interaction_ms > kLongestClosingMs) Close("it reads too slowly");
   if (closing) return;
   PaceInput();  // it may wait for keys by now
   if (!CheckOutputLimit()) return;

@@ -123,7 +123,7 @@ void SessionList::EvictClients() {
   while (total > limit) {
     Session* largest = nullptr;
     for (auto& [id, session] : sessions_) {
-      if (session->closing || session->no_evict || session->is_fed()) continue;
+      if (session->is_closed() || session->no_evict || session->is_fed()) continue;
       if (largest == nullptr || session->held_bytes() > largest->held_bytes()) {
         largest = session.get();
       }

@@ -4,12 +4,14 @@
 # also under: asan
 
 import contextlib
+import re
 import socket
 import time
 
 from harness import Client, Server, equal, long, main, test, wait_for
-from nodes import cluster, leader_of, others, paused
+from nodes import cluster, lead_all, leader_of, others, paused
 from resp import Closed, encode
+from slots import key_of
 
 VALUE = b"x" * 100_000
 CLOSE_DEADLINE_S = 5  # of server/session.cc
@@ -78,6 +80,38 @@ def a_wait_behind_a_half_close_costs_no_earlier_reply():
             wait_for("it waits no more", lambda: admin.info("clients")["blocked_clients"] == "0")
         equal(c.wait_closed(), [1])
         equal([admin("RPUSH", "list", "a"), admin("LLEN", "list"), admin("GET", "n")], [1, 1, b"1"])
+
+
+@test
+def a_half_close_in_a_pause_costs_no_earlier_reply():
+    nodes = cluster(partitions=4, cores=1, rebalance="no", cluster_election_timeout=3000)
+    lead_all(nodes[0], 4)
+    with nodes[1].client() as admin, nodes[1].client() as c:
+        wait_for("it knows the leader", lambda: admin.ask("CLUSTER", "READY") == "OK")
+        c.pipeline([("GET", "missing")] * 100)  # after small replies, many requests may be under way
+        with paused(nodes[0]):
+            c.send_raw(encode("MSET", key_of(0, 4), 1, key_of(1, 4), 1) * 3)
+            wait_for("they are on their way", lambda: b"cmd=mset" in admin("CLIENT", "LIST"))
+            admin("CLIENT", "PAUSE", 60_000, "WRITE")
+            c.send("MSET", key_of(2, 4), 1, key_of(3, 4), 1)
+            c.socket.shutdown(socket.SHUT_WR)
+            time.sleep(0.5)  # the requests of a client that is gone are cancelled sooner
+        equal(c.wait_closed(), ["OK"] * 3)
+
+
+@test
+def a_closing_connection_can_be_killed_and_evicted():
+    for evicts in (False, True):
+        server, admin = with_value()
+        with server.client() as c:
+            c.send_raw(encode("GET", "k") * 80 + b"*x\r\n")
+            wait_for("it is closing", lambda: b"A" in b"".join(re.findall(rb"flags=(\w+)", admin("CLIENT", "LIST"))))
+            if evicts:
+                admin("CONFIG", "SET", "maxmemory-clients", "1mb")
+                wait_for("it is evicted", lambda: admin.info("stats")["evicted_clients"] == "1")
+            else:
+                equal(admin("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"), 1)
+            assert len(c.wait_closed()) < 80
 
 
 if __name__ == "__main__":

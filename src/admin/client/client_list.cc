@@ -178,7 +178,10 @@ std::map<std::string, int64_t> AskClients(engine::Core& core,
   if (!query.Parse(words)) return {};
   std::vector<engine::Client*> matching;
   for (const auto& [id, client] : core.clients()) {
-    if (!client->closing && query.filter.Matches(*client)) matching.push_back(client);
+    // A connection that closes behind its replies is there for as long as they are unread.
+    const bool is_there =
+        !client->closing || (client->replies.empty() && client->output_bytes() > 0);
+    if (is_there && query.filter.Matches(*client)) matching.push_back(client);
   }
   std::map<std::string, int64_t> answer;
   const int64_t now_ms = core.clock().MonotonicMs();
