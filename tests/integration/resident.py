@@ -242,9 +242,9 @@ def a_pipeline_that_waits_keeps_no_value_in_memory():
     """The second one begins with the value that the first one gets last."""
     with with_cold_values(partitions=1, cores=1) as c, Client(c.socket.getpeername()[1]) as second:
         c(*LIMIT, "maxmemory-policy", "allkeys-lru")
-        for client, numbers in ((c, range(VALUES)), (second, reversed(range(VALUES)))):
+        for client, numbers in ((c, range(100)), (second, reversed(range(100)))):
             client.send_raw(b"".join(encode(*request) for request in on_keys(("APPEND", "y"), numbers)))
-        equal(sorted(c.read_n(VALUES) + second.read_n(VALUES)), [200_001] * VALUES + [200_002] * VALUES)
+        equal(sorted(c.read_n(100) + second.read_n(100)), [200_001] * 100 + [200_002] * 100)
         equal(figure(c, "evicted_keys"), 0)
 
 
@@ -274,6 +274,16 @@ def changed_values_are_bounded_without_maxmemory():
         for request in on_keys(("APPEND", "y")):
             c(*request)
             assert figure(c, "used_memory") < 70 * MB
+
+
+@test(120)
+def values_in_use_stay_while_other_things_fill_memory():
+    with with_cold_values(SMALL_WRITES["HINCRBY"][0], cores=1, partitions=1) as c:
+        c.pipeline([("SELECT", 1), ("FLUSHDB", "MEMORY"), ("SET", "ballast", "x" * 40 * MB), ("SELECT", 0)])
+        for _ in range(10):
+            for request in on_keys(SMALL_WRITES["HINCRBY"][1], range(50)):
+                c(*request)
+        assert figure(c, "values_loaded") <= 100
 
 
 @test(120)

@@ -6,7 +6,9 @@
 //   a quarter of the gap is filled   the stores are written at once
 //   half of it                       writes wait, and so do values that have been read
 //
-// Memory that is full of other things, such as the names of keys, makes nothing wait.
+// Other things may fill the gap, such as the names of keys. To drop values that are in use would
+// then gain little and cost much. So unless maxmemory is near, a core's changed values have to fill
+// that part of the gap by themselves.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -69,8 +71,14 @@ bool Persister::ChangedValuesFill(double part) const {
                                !partition.runs().suspended();
     if (is_on_its_way) changed += partition.values().changed_bytes();
   }
-  return changed > ShareOf(Gap(), kMuchChanged) / core_->engine().cores() &&
-         core_->UsedMemory() > resident + ShareOf(Gap(), part);
+  const uint64_t gap = Gap();
+  if (changed <= ShareOf(gap, kMuchChanged) / core_->engine().cores()) return false;
+  const uint64_t mark = ShareOf(gap, part);
+  const uint64_t used = core_->UsedMemory();
+  if (used <= resident + mark) return false;
+  const uint64_t maxmemory = core_->config().maxmemory_bytes;
+  const bool is_near_maxmemory = maxmemory != 0 && used + gap > maxmemory + mark;
+  return is_near_maxmemory || changed > mark;
 }
 
 // Changes that aren't committed stop no client: they may be waiting for other nodes.
