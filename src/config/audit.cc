@@ -47,7 +47,7 @@ bool LooksLikeRule(std::string_view word) {
 
 // CONFIG SET changes the cluster's options, the node's, and the password one after the other. So it
 // may fail after it has set some, but only if all names and values are valid.
-bool MayHaveSetSomeOptions(const Request& request) {
+bool MayHaveSetSomeOptions(const Request& request, std::string_view reply) {
   const Command& command = *request.command;
   if (command.parent != "config" || command.name != "set") return false;
   const Args pairs = request.args.subspan(2);
@@ -57,7 +57,8 @@ bool MayHaveSetSomeOptions(const Request& request) {
     const Option* const option = FindOption(pairs[i]);
     if (option == nullptr || !SetOption(&scratch, *option, pairs[i + 1]).ok()) return false;
   }
-  return true;
+  // Whether an immutable option would change depends on the node's options, so the reply tells.
+  return ChangeOptions(scratch, pairs).ok() && reply.find("immutable") == std::string_view::npos;
 }
 
 // `is_in_doubt`: the leader, which checks the rules of a user, may never have seen them.
@@ -104,7 +105,7 @@ void AuditCommand(const Request& request, const Caller& caller, std::string_view
                             {"address", std::string(caller.address)},
                             {"db", std::to_string(request.db)},
                             {"outcome", std::string(outcome)}};
-  if (outcome != "OK" && !is_in_doubt && !MayHaveSetSomeOptions(request)) {
+  if (outcome != "OK" && !is_in_doubt && !MayHaveSetSomeOptions(request, reply)) {
     // Only of arguments that were accepted is it known where their secrets are.
     return LogAudit(fmt::format("{} {} {} {}", text, outcome, caller.address, caller.acl_user),
                     fields, text);

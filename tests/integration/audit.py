@@ -156,5 +156,16 @@ def options_that_were_set_before_a_failure_are_named():
     equal((line["outcome"], line["message"]), ("ERR", f'CONFIG SET "maxmemory" "1gb" "maxclients" "{too_many}"'))
 
 
+@test
+def options_that_were_refused_at_once_are_not_named():
+    server = Server(log_format="json")
+    with server.client() as c:
+        assert "immutable" in c.error("CONFIG", "SET", "hz", 11, "cores", 7)
+        assert "duplicate" in c.error("CONFIG", "SET", "hz", 11, "hz", 12)
+    server.terminate()
+    messages = [line["message"] for line in audited(server)]
+    assert messages and all(text.startswith("CONFIG SET") and "hz" not in text for text in messages), messages
+
+
 if __name__ == "__main__":
     main()
