@@ -90,13 +90,13 @@ def a_half_close_in_a_pause_costs_no_earlier_reply():
         wait_for("it knows the leader", lambda: admin.ask("CLUSTER", "READY") == "OK")
         c.pipeline([("GET", "missing")] * 100)  # after small replies, many requests may be under way
         with paused(nodes[0]):
-            c.send_raw(encode("MSET", key_of(0, 4), 1, key_of(1, 4), 1) * 3)
-            wait_for("they are on their way", lambda: b"cmd=mset" in admin("CLIENT", "LIST"))
+            c.send_raw(encode("EVAL", "return redis.call('incr', KEYS[1])", 1, "n") * 3)
+            wait_for("they are on their way", lambda: b"cmd=eval" in admin("CLIENT", "LIST"))
             admin("CLIENT", "PAUSE", 60_000, "WRITE")
             c.send("MSET", key_of(2, 4), 1, key_of(3, 4), 1)
             c.socket.shutdown(socket.SHUT_WR)
             time.sleep(0.5)  # the requests of a client that is gone are cancelled sooner
-        equal(c.wait_closed(), ["OK"] * 3)
+        equal(c.wait_closed(), [1, 2, 3])
 
 
 @test

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Which copies WAIT counts (docs/guarantees.md#wait)."""
 
+# long tests: faults
 # also under: asan
 
 import signal
 
-from harness import equal, main, test, wait_for, working
+from harness import SANITIZER, equal, long, main, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, members, node, node_id, others
 from placed import copies, places
 from regions import is_at_rest
@@ -45,6 +46,26 @@ def a_long_wait_asks_one_partition_at_a_time():
         c.send("WAIT", 2, 0)
         nodes[2].start()
         equal(c.read(), 2)
+
+
+@long
+@test
+def many_waits_take_little_memory():
+    nodes = cluster(partitions=64, cores=1, rebalance="no", cluster_election_timeout=3000)
+    leader = leader_of(nodes)
+    dead = others(nodes, leader)[0]
+    dead.kill()
+    with leader.client() as c:
+        c.pipeline(("SET", key_of(p, 64), 1) for p in range(64))
+        before_kb = leader.memory_kb()
+        waiters = [leader.client() for _ in range(500)]
+        for each in waiters:
+            each.send("WAIT", 2, 0)
+        wait_for("all wait", lambda: c.info("clients")["blocked_clients"] == "500")
+        equal(c("WAIT", 2, 600), 1)
+        assert SANITIZER or leader.memory_kb() - before_kb < 60_000
+    dead.start()
+    equal([each.read() for each in waiters], [2] * 500)
 
 
 @test

@@ -1,5 +1,6 @@
 // Redis's commands about replicas: WAIT, WAITAOF, ROLE, and READONLY for reads on followers.
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <memory>
 #include <optional>
@@ -89,7 +90,8 @@ int64_t CopiesOfCommit(Core& core, uint32_t partition) {
 // round waits for the commit, or else an acknowledged write would seem to have no copy.
 //
 // A question takes memory at both ends. So after a round that has left partitions without enough
-// copies, only one of them is asked, until it has them.
+// copies, only one of them is asked, until it has them. And while the node has very many questions,
+// a round takes turns on one asker, and waits for nothing but commits.
 class CopiesQuestion final : public engine::ClientWait,
                              public std::enable_shared_from_this<CopiesQuestion> {
  public:
@@ -104,8 +106,10 @@ class CopiesQuestion final : public engine::ClientWait,
         done_(std::move(done)) {
     slot = deferred_->slot();
     is_brief = true;
+    ++under_way_;
   }
   ~CopiesQuestion() {
+    --under_way_;
     engine::Client* const client = deferred_->client();
     if (client != nullptr && client->wait() == this) client->LeaveWait();
   }
@@ -131,13 +135,19 @@ class CopiesQuestion final : public engine::ClientWait,
     const bool asks_one = !is_last_round_ && !anew && counts_.contains(lacking_) &&
                           counts_.at(lacking_).copies < wanted;
     is_partial_round_ = asks_one && counts_.size() > 1;
+    takes_turns_ = !asks_one && under_way_ * counts_.size() > kMostAskers && counts_.size() > 1;
     askers_.emplace(&Home());
     missing_ = 1;  // the round doesn't end before all are asked
     for (const auto& [partition, count] : counts_) {
       if (asks_one && partition != lacking_) continue;
       const int64_t of_commit = CopiesOfCommit(Home(), partition);
       if (!anew && count.Has(std::max(wanted, of_commit))) continue;
-      AskLeader(partition, is_last_round_ ? of_commit : std::max(wanted, of_commit), slice_ms);
+      if (takes_turns_ && Home().engine().LeaderOf(partition) == raft::kNoNode) {
+        has_failed_ = true;  // each of these would take its time
+        continue;
+      }
+      const bool waits_for_more = !is_last_round_ && !takes_turns_;
+      AskLeader(partition, waits_for_more ? std::max(wanted, of_commit) : of_commit, slice_ms);
     }
     NoteAnswer();
   }
@@ -160,6 +170,8 @@ class CopiesQuestion final : public engine::ClientWait,
   static constexpr int64_t kSliceMs = 500;
   static constexpr uint64_t kPauseMs = 20;
   static constexpr uint32_t kNoPartition = UINT32_MAX;
+  static constexpr size_t kMostAskers = 4096;       // of the node; each takes about 3 KB
+  static inline std::atomic<size_t> under_way_{0};  // these objects, on all cores
 
   // What the leaders of one partition have answered.
   struct Count {
@@ -197,10 +209,10 @@ class CopiesQuestion final : public engine::ClientWait,
                                       std::to_string(copies), std::to_string(slice_ms)};
     if (count.index > 0) words.push_back(std::to_string(count.index));
     ++missing_;
-    askers_->Of(partition).Call(std::move(words),
-                                [self = shared_from_this(), partition](const resp::Reply& reply) {
-                                  self->Take(partition, reply);
-                                });
+    askers_->Of(takes_turns_ ? counts_.begin()->first : partition)
+        .Call(std::move(words), [self = shared_from_this(), partition](const resp::Reply& reply) {
+          self->Take(partition, reply);
+        });
   }
 
   void Take(uint32_t partition, const resp::Reply& reply) {
@@ -276,6 +288,7 @@ class CopiesQuestion final : public engine::ClientWait,
   size_t missing_ = 0;                // answers of the present round
   bool has_failed_ = false;           // one of its answers was an error
   bool is_last_round_ = false;        // it began when the time was up
+  bool takes_turns_ = false;          // it has one asker for all partitions
   bool is_partial_round_ = false;     // it asks only `lacking_`
   uint32_t lacking_ = kNoPartition;   // the partition for which the question waits
   int64_t least_ = 0;                 // of counts_, as of the last round
