@@ -174,6 +174,7 @@ def beside_a_history(keys: int, policy: str, writes: int) -> float:
                 began = server.cpu_seconds()
             equal(c("SET", f"new:{i}", value, "EX", 2000), "OK", policy)
         took = server.cpu_seconds() - began
+        c("CONFIG", "SET", "maxmemory", 0)  # or a tick may evict between the two counts
         equal(c("DBSIZE") - len(c("KEYS", "[no]*")), keys)
         assert len(c("KEYS", "old:*")) < 5
         return took
