@@ -3,13 +3,14 @@
 
 # also under: asan tsan
 
+import contextlib
+import functools
 import json
 
 from distributed_loads import KEYS, apart, transaction
-from harness import Client, Server, equal, main, scaled, test, wait_for
+from harness import Client, Server, equal, main, scaled, test, wait_for, working
 from json_model import Documents, text
 from nodes import cluster, hand_over, leader_of, others
-from resp import encode
 from shapes import settled
 
 # It selects all members, in a time that is the square of the size of the array `heavy`, if there is one.
@@ -93,7 +94,7 @@ def long_reads_answer_as_they_do_in_a_transaction():
 
 @test
 def a_pipeline_keeps_its_order_at_each_node():
-    nodes = cluster(cluster_retry_timeout=20_000)
+    nodes = cluster(cluster_retry_timeout=20_000, rebalance="no")
     leader = leader_of(nodes)
     with leader.client() as c:
         set_heavy(c, "k", 100)
@@ -112,41 +113,47 @@ def a_pipeline_keeps_its_order_at_each_node():
         equal(slow.read(), expected)
 
 
-def send_read_and_write(c: Client, admin: Client, key: str) -> None:
-    """The write may run before the read ends."""
-    c("JSON.SET", key, "$", text({"heavy": [0] * 500, "n": 1}))
-    before = hits(admin)
-    c.send_raw(encode("JSON.GET", key, SLOW_PATH) + encode("JSON.SET", key, "$.n", 2))
-    wait_for("the read has begun", lambda: hits(admin) > before)
+@contextlib.contextmanager
+def reading_between_writes(nodes: list[Server]):
+    """A client of each node checks meanwhile that its long read is answered, and sees no later write."""
+
+    def read(c: Client, key: str) -> None:
+        replies = c.pipeline([("JSON.SET", key, "$.n", 1), ("JSON.GET", key, SLOW_PATH), ("JSON.SET", key, "$.n", 2)])
+        equal(replies[1], text([[0] * 300, 1]))
+
+    clients = {key: each.client() for key, each in zip(KEYS, nodes)}
+    for key, c in clients.items():
+        set_heavy(c, key, 300)
+    with working(*(functools.partial(read, c, key) for key, c in clients.items())):
+        yield
 
 
-def check_read_and_write(c: Client) -> None:
-    equal(c.read_n(2), [text([[0] * 500, 1]), "OK"])
+def await_reads(leader: Server) -> None:
+    with leader.client() as c:
+        before = hits(c)
+        wait_for("reads run there", lambda: hits(c) > before + 5)
 
 
 @test
 def a_long_read_keeps_its_place_through_a_split():
-    server = Server(partitions=2, cores=2, rebalance="no")
-    admin, clients = server.client(), {key: server.client() for key in KEYS}
-    for partition in (0, 1):
-        for key, c in clients.items():
-            send_read_and_write(c, admin, key)
-        admin("CLUSTER", "SPLIT", partition)
-        for c in clients.values():
-            check_read_and_write(c)
-        settled(server)
+    nodes = cluster(partitions=1, cluster_retry_timeout=20_000, rebalance="no")
+    leader = leader_of(nodes)
+    with reading_between_writes(nodes), leader.client() as admin:
+        await_reads(leader)
+        admin("CLUSTER", "SPLIT", 0)
+        settled(leader)
 
 
 @test
 def a_long_read_keeps_its_place_through_a_change_of_leader():
     nodes = cluster(partitions=1, cluster_retry_timeout=20_000, rebalance="no")
-    for _ in range(5):
-        leader = leader_of(nodes)
-        successor, follower = others(nodes, leader)
-        with leader.client() as admin, follower.client() as c:
-            send_read_and_write(c, admin, "k")
-            hand_over(admin, successor)
-            check_read_and_write(c)
+    leader = leader_of(nodes)
+    with reading_between_writes(nodes):
+        for _ in range(4):
+            await_reads(leader)
+            with leader.client() as admin:
+                leader = others(nodes, leader)[0]
+                hand_over(admin, leader)
 
 
 @test

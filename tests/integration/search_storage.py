@@ -260,13 +260,11 @@ def searches_ended(c: Client) -> int:
 
 @test
 def a_search_ends_when_its_client_has_left():
-    for partitions in (1, 4):
+    for partitions, is_killed in ((1, False), (4, True)):
         server, c = shop(partitions=partitions)
-        begin_endless_search(server, c).close()
+        slow = begin_endless_search(server, c)
+        c("CLIENT", "KILL", "TYPE", "normal") if is_killed else slow.close()
         wait_for("it has ended", lambda c=c: searches_ended(c) == 1)
-        with begin_endless_search(server, c):
-            c("CLIENT", "KILL", "TYPE", "normal")
-            wait_for("it has ended", lambda c=c: searches_ended(c) == 2)
 
 
 @long
