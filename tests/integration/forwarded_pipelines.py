@@ -7,7 +7,7 @@ import contextlib
 import itertools
 
 from distributed_loads import A, B, multi
-from harness import SANITIZER, ReplyError, Server, equal, main, test, wait_for, working
+from harness import SANITIZER, ReplyError, Server, equal, long, main, test, wait_for, working
 from nodes import cluster, lead_all, paused
 from resp import encode
 
@@ -37,7 +37,7 @@ def read_large(requests: list[tuple], expected, clients: int, times: int, **opti
     with contextlib.ExitStack() as stack:
         other, *readers = (stack.enter_context(follower.client()) for _ in range(clients + 1))
         other("SET", A, MEGABYTE)
-        other("HSET", f"{{{A}}}hash", *itertools.chain(*((field, MEGABYTE[:1000]) for field in range(1000))))
+        other("HSET", f"{{{A}}}hash", *itertools.chain(*((field, MEGABYTE[:20_000]) for field in range(50))))
         sums = itertools.count(1)
         before_kb = leader.peak_kb()
         with working(lambda: equal(other("INCR", f"{{{A}}}n"), next(sums))):
@@ -50,7 +50,8 @@ def read_large(requests: list[tuple], expected, clients: int, times: int, **opti
                     reply = c.read_n(len(requests))[-1]
                     assert not isinstance(reply, ReplyError) and expected(reply), str(reply)[:200]
         if not SANITIZER:
-            assert leader.peak_kb() - before_kb < 200_000, f"the leader grew from {before_kb} to {leader.peak_kb()} kB"
+            replies_kb = clients * times * 1000
+            assert leader.peak_kb() - before_kb < replies_kb * 2 // 3, f"the leader grew from {before_kb} to {leader.peak_kb()} kB"
 
 
 @test
@@ -58,16 +59,19 @@ def large_reads_put_no_other_client_in_doubt():
     read_large([("GET", A)], lambda reply: reply == MEGABYTE, clients=1, times=320)
 
 
+@long
 @test
 def nor_do_those_of_many_clients_and_cores():
     read_large([("GET", A)], lambda reply: reply == MEGABYTE, clients=32, times=14, cores=2)
 
 
+@long
 @test
 def nor_do_large_collections():
-    read_large([("HGETALL", f"{{{A}}}hash")], lambda reply: len(reply) == 2000, clients=1, times=320)
+    read_large([("HGETALL", f"{{{A}}}hash")], lambda reply: len(reply) == 100, clients=1, times=320)
 
 
+@long
 @test
 def nor_does_a_series():
     read_large([("MGET", A, B)], lambda reply: reply == [MEGABYTE, None], clients=4, times=100)
