@@ -211,6 +211,28 @@ def nor_does_it_when_the_leadership_has_left_and_returned():
 
 
 @test
+def nor_does_it_when_the_later_write_meets_contention():
+    options = {"partitions": 4, "cores": 1, "rebalance": "no"}
+    follower, relays = node(**options), [Relay(ports.take()), Relay(ports.take())]
+    pairs = [(behind(relay, follower, **options), relay) for relay in relays]
+    # Under contention the leader with the lowest id coordinates.
+    (third, _), (leader, relay) = sorted(pairs, key=lambda pair: node_id(pair[0]))
+    wait_for("all vote", lambda: all(voters(each, 3) and members(each, 3) for each in (follower, leader, third)))
+    lead_all(leader, 4)
+    lead_all(third, 1)
+    with follower.client() as c, third.client() as rival, leader.client() as other:
+        for _ in range(30):
+            for each in (c, rival):
+                each.send("MSET", f"{{{A}}}x", 1, f"{{{B}}}x", 1)
+            c.read()
+            rival.read()
+        put_in_doubt(c, relay, [("SET", B, "delayed")])
+        wait_for("the next write is done", lambda: c.ask("MSET", A, "later", B, "later") == "OK")
+        relay.deliver_delayed()
+        equal(other("GET", B), b"later")
+
+
+@test
 def a_refused_once_isnt_repeated_behind_a_later_write():
     follower, leader, relay = follower_and_leader(once_max_memory="1kb")
     with follower.client() as c, leader.client() as other:

@@ -6,6 +6,7 @@
 
 #include "engine/route/destination.h"
 #include "engine/route/forwarding.h"
+#include "engine/route/txn_queue.h"
 #include "partition/partition.h"
 #include "partition/txn/coordinator.h"
 #include "request/errors.h"
@@ -337,6 +338,7 @@ void Operation::Refuse(std::string_view why) {
 void Operation::Finish(PeerReply&& result) {
   if (is_answered()) return;
   retry.Correct(request, &result);
+  if (retry.may_have_run()) home_.txn_queue().NoteDoubt();
   if (is_attempt && pipeline_ != nullptr) NoteInSeries(result);
   End();
   if (answer != nullptr) {

@@ -202,7 +202,7 @@ void Operation::Coordinate() {
   const bool some_write = std::ranges::any_of(series, &Operation::writes);
   // Batches of several coordinators would take turns. But another node wouldn't hold the reply back
   // for this one's caching clients.
-  if (some_write && !is_attempt && !has_delegated_ && queue.is_contended()) {
+  if (some_write && !is_attempt && !has_delegated_ && queue.PrefersCommonCoordinator()) {
     const uint32_t id = MeetingPartition();
     const bool is_elsewhere =
         home_.Leads(id) ? map.Get(id).core != reply.core : !host_.has_caching_clients();

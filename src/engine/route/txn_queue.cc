@@ -14,6 +14,9 @@ constexpr size_t kMostRunningBatches = 3;
 // Longer than a step takes between regions, and shorter than an election.
 constexpr int64_t kStalledMs = 200;
 constexpr int64_t kContendedMs = 1000;
+// A receiver closes a silent link after a few seconds, or after loop-stall-limit if the sender
+// seems busy. No request arrives by it later.
+constexpr int64_t kLatestArrivalMs = 60'000;
 
 }  // namespace
 
@@ -41,7 +44,15 @@ void TxnQueue::Add(std::vector<Coordinator::Member> members, size_t most_members
   if (!fits) StartSoon();
 }
 
-bool TxnQueue::is_contended() const { return home_.NowMs() < contended_until_ms_; }
+bool TxnQueue::PrefersCommonCoordinator() const {
+  const int64_t now_ms = home_.NowMs();
+  return now_ms < contended_until_ms_ && now_ms >= in_doubt_until_ms_;
+}
+
+void TxnQueue::NoteDoubt() {
+  const int64_t stall_ms = home_.core().config().loop_stall_limit_ms;
+  in_doubt_until_ms_ = home_.NowMs() + kLatestArrivalMs + stall_ms;
+}
 
 // In a later task, so that what comes in this turn joins.
 void TxnQueue::StartSoon() {

@@ -34,8 +34,12 @@ class TxnQueue {
   // Adds requests that have to be members of one transaction, which has `most_members` at most.
   // REQUIRES: they are within the limits.
   void Add(std::vector<Coordinator::Member> members, size_t most_members, bool writes);
-  // Whether a batch has lately had to wait for another coordinator's.
-  bool is_contended() const;
+  // Whether writes should go to a common coordinator, since a batch has lately had to wait for
+  // another one's. Never soon after NoteDoubt: that coordinator's steps wouldn't tell the leaders
+  // of this core's losses (senders.h), so the write in doubt could still run behind them.
+  bool PrefersCommonCoordinator() const;
+  // A write of this core has ended after an attempt that got no answer.
+  void NoteDoubt();
   const SlotSet& stalled_slots() const { return stalled_; }
 
  private:
@@ -70,6 +74,7 @@ class TxnQueue {
   Batches running_;
   SlotSet stalled_;
   int64_t contended_until_ms_ = 0;
+  int64_t in_doubt_until_ms_ = 0;
   bool starts_soon_ = false;
   bool has_timer_ = false;
 };
