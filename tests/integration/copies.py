@@ -1,120 +1,157 @@
 #!/usr/bin/env python3
-"""Which copies WAIT counts (docs/guarantees.md#wait)."""
+"""Large copies, of which the store makes only so many at a time: the others wait, and hold up nobody."""
 
 # long tests: faults
-# also under: asan
+# also under: tsan
 
-import signal
+import nodes
+from harness import Server, equal, long, main, test, wait_for
+from resp import Client
 
-from harness import SANITIZER, equal, long, main, test, wait_for, working
-from nodes import cluster, lead_all, leader_of, members, node, node_id, others
-from placed import copies, places
-from regions import is_at_rest
-from slots import key_of
+# Two of these are more than the store is given at a time. There are few elements, to be quick; but enough for a copy
+# that the store makes.
+FIELDS = 8400
+VALUE = "v" * 4100
+# With a limit, though none that is reached, a copy that the store has made stays there until it is wanted. One that was
+# made on the loop would be in memory.
+LAZY = {"resident-memory": "10gb"}
 
-KEYS = [key_of(p, 4) for p in range(4)]
+
+def fill(client: Client, key: str) -> None:
+    for i in range(0, FIELDS, 100):
+        client("HSET", key, *(word for j in range(i, i + 100) for word in (f"field{j}", f"{j}{VALUE}")))
+
+
+def cold_keys(client: Client) -> int:
+    return int(client.info("memory")["cold_keys"])
+
+
+def check_whole(client: Client, key: str) -> None:
+    equal(client("HLEN", key), FIELDS)
+    for i in (0, FIELDS // 2, FIELDS - 1):
+        equal(client("HGET", key, f"field{i}"), f"{i}{VALUE}".encode())
+
+
+def all_sent(clients: list[Client], *command) -> None:
+    """Each sends the command with its number behind the last word."""
+    for i, client in enumerate(clients):
+        client.send(*command[:-1], f"{command[-1]}{i}")
 
 
 @test
-def an_acknowledged_write_has_a_copy_while_others_write():
-    nodes = cluster(partitions=4, cores=1, rebalance="no")
-    leader, follower, dead = nodes
-    lead_all(leader, 4)
-    dead.kill()
-    writers = [each.client() for each in (leader, leader, follower)]
-    with working(*(lambda c=c: c.pipeline([("INCR", key) for key in KEYS] * 50) for c in writers)):
-        for c in (leader.client(), follower.client()):
-            for _ in range(20):
-                c("SET", "mine", 1)
-                equal([c("WAIT", 2, 1), c("WAIT", 0, 0), c("WAITAOF", 0, 2, 1)], [1, 1, [1, 1]])
-                equal(c.pipeline([("SET", "mine", 2), ("WAIT", 2, 1)]), ["OK", 1])
-                equal(c.pipeline([("MULTI",), ("SET", "mine", 3), ("WAIT", 2, 0), ("EXEC",)])[-1], ["OK", 1])
-                equal(c("EVAL", "redis.call('set', KEYS[1], 4) return redis.call('wait', 2, 0)", 1, "mine"), 1)
+def several_large_copies_at_once():
+    server = Server(cores=1, **LAZY, flush_interval_ms=600_000)
+    with server.client() as other:
+        fill(other, "source")
+        clients = [server.client() for _ in range(4)]
+        all_sent(clients, "COPY", "source", "copy")
+        # What a client asks behind its copy comes behind it; others don't wait, and what they change isn't copied.
+        for i, client in enumerate(clients):
+            client.send("EXISTS", f"copy{i}")
+            client.send("EXPIRE", f"copy{i}", 10_000)
+        for i in range(100):
+            equal(other("SET", "small", i), "OK")
+        equal([client.read_n(3) for client in clients], [[1, 1, 1]] * 4)
+        equal(other("HSET", "source", "field0", "changed"), 0)
+        equal(cold_keys(other), 4)
+        for i in range(4):
+            check_whole(other, f"copy{i}")
+    server.kill()
+    server.start()
+    with server.client() as client:
+        for i in range(4):
+            check_whole(client, f"copy{i}")
+        equal(client("HGET", "source", "field0"), b"changed")
 
 
 @test
-def a_long_wait_asks_one_partition_at_a_time():
-    nodes = cluster(partitions=16, cores=1, rebalance="no")
-    lead_all(nodes[0], 16)
-    nodes[2].kill()
-    with nodes[0].client() as c:
-        c.pipeline(("SET", key_of(p, 16), 1) for p in range(16))
-        c("CONFIG", "RESETSTAT")
-        equal(c("WAIT", 2, 3000), 1)
-        questions = int(c.info("commandstats")["cmdstat_cluster|wait"].split(",")[0].removeprefix("calls="))
-        assert questions < 3 * 16, f"{questions}: only the first round and the last are for all"
-        c.send("WAIT", 2, 0)
-        nodes[2].start()
-        equal(c.read(), 2)
+def names_are_changed_in_turn():
+    server = Server(cores=1, flush_interval_ms=600_000)
+    with server.client() as client, server.client() as other:
+        fill(client, "a")
+        for i in range(6):
+            client.send("RENAME", "ab"[i % 2], "ba"[i % 2])
+        client.send("MOVE", "a", 1)
+        client.send("EXISTS", "a", "b")
+        equal(other("SET", "small", 1), "OK")
+        equal(client.read_n(8), ["OK"] * 6 + [1, 0])
+        client("SELECT", 1)
+        check_whole(client, "a")
+
+
+@test
+def the_source_goes_while_copies_wait():
+    server = Server(cores=1, **LAZY)
+    with server.client() as other:
+        for delete in (["DEL", "source"], ["FLUSHALL"], ["RENAME", "source", "elsewhere"], ["SET", "source", "text"]):
+            other("FLUSHALL")
+            fill(other, "source")
+            clients = [server.client() for _ in range(4)]
+            all_sent(clients, "COPY", "source", "copy")
+            other(*delete)
+            replies = [client.read() for client in clients]
+            if delete == ["FLUSHALL"]:
+                # A copy may have been there already, and was deleted.
+                assert set(replies) <= {0, 1}, replies
+                equal(other("EXISTS", *(f"copy{i}" for i in range(4))), 0)
+                continue
+            for i, reply in enumerate(replies):
+                if reply == 1 and other("TYPE", f"copy{i}") == "hash":
+                    check_whole(other, f"copy{i}")
+                elif delete[0] == "SET":
+                    equal([reply, other("GET", f"copy{i}")], [1, b"text"])
+                else:
+                    equal([reply, other("EXISTS", f"copy{i}")], [0, 0])
+
+
+@test
+def clients_go_while_their_copies_wait():
+    server = Server(cores=2, partitions=2, **LAZY)
+    with server.client() as other:
+        fill(other, "{s}ource")
+        clients = [server.client() for _ in range(6)]
+        all_sent(clients, "COPY", "{s}ource", "{s}copy")
+        for client in clients[1::2]:
+            client.close()
+        equal([client.read() for client in clients[::2]], [1] * 3)
+        for i in range(0, 6, 2):
+            check_whole(other, f"{{s}}copy{i}")
+        # Their places in the line are free again.
+        equal(other("COPY", "{s}ource", "{s}last"), 1)
+        check_whole(other, "{s}last")
 
 
 @long
 @test
-def many_waits_take_little_memory():
-    nodes = cluster(partitions=64, cores=1, rebalance="no", cluster_election_timeout=3000)
-    leader = leader_of(nodes)
-    dead = others(nodes, leader)[0]
-    dead.kill()
-    with leader.client() as c:
-        c.pipeline(("SET", key_of(p, 64), 1) for p in range(64))
-        before_kb = leader.memory_kb()
-        waiters = [leader.client() for _ in range(500)]
-        for each in waiters:
-            each.send("WAIT", 2, 0)
-        wait_for("all wait", lambda: c.info("clients")["blocked_clients"] == "500")
-        equal(c("WAIT", 2, 600), 1)
-        assert SANITIZER or leader.memory_kb() - before_kb < 60_000
-    dead.start()
-    equal([each.read() for each in waiters], [2] * 500)
-
-
-@test
-def a_wait_outlasts_a_leader_with_a_longer_log():
-    nodes = cluster(partitions=1, cores=1, rebalance="no", cluster_election_timeout=3000)
-    old = leader_of(nodes)
-    rest = others(nodes, old)
-    writer, waiter, admin = old.client(), old.client(), old.client()
-    equal(waiter("WAIT", 2, 0), 2)
-    for each in rest:
-        each.kill()
-    # The log gets entries that nobody else has, and WAIT learns where it ends.
-    for i in range(10):
-        writer.send("SET", "k", i)
-        admin("PING")
-    asked = admin.info("commandstats").get("cmdstat_cluster|wait")
-    waiter.send("WAIT", 2, 0)
-    wait_for("a slice has ended", lambda: admin.info("commandstats").get("cmdstat_cluster|wait") != asked)
-    old.pause()
-    for each in rest:
-        each.launch(cluster_election_timeout=400)
-    for each in rest:
-        each.wait_ready()
-    leader_of(rest)
-    old.process.send_signal(signal.SIGCONT)
-    equal(waiter.read(15), 2)
-
-
-@test
-def a_borrowed_copy_does_not_stand_for_a_standby():
-    options = {"partitions": 1, "cores": 1, "replication_factor": 3, "standby_zones": "west", "dbfilename": "dump.rdb"}
-    east = [node(zone="east", **options)]
-    east += [node(east[0], zone="east", **options) for _ in range(3)]
-    standby = node(east[0], zone="west", **options)
-    wait_for("all are members", lambda: all(members(each, 5) for each in east))
-    wait_for("the west stands by", lambda: is_at_rest(east, [standby]))
-    spare = next(each for each in east if node_id(each) not in places(east[0])[0]["voters"])
-    wait_for("one node has no copy", lambda: not copies(spare))
-    with leader_of(east).client() as c:
-        equal(c("WAIT", 3, 0), 3)
-        standby.kill()
-        equal(spare.client()("SAVE"), "OK")
-        c("SET", "k", 1)
-        wait_for("the voters have the write", lambda: c("WAIT", 2, 0) >= 2)
-        equal(c("WAIT", 3, 500), 2)
-        equal(c.info("replication")["connected_slaves"], "2")
-        equal(copies(spare), {0}, "the copy is still borrowed")
-        standby.start()
-        equal(c("WAIT", 3, 0), 3)
+def another_node_leads_while_copies_wait():
+    servers = nodes.cluster(3, partitions=1, **LAZY, cluster_retry_timeout=60_000)
+    leader = nodes.leader_of(servers)
+    rest = nodes.others(servers, leader)
+    with leader.client() as client:
+        fill(client, "source")
+        clients = [each.client() for each in (leader, rest[0], rest[1], leader, rest[0])]
+        all_sent(clients, "COPY", "source", "copy")
+        for each in clients:
+            each.send("SET", "small", "x")
+        client.ask("CLUSTER", "TRANSFER", 0, nodes.node_id(rest[0]))
+        equal([each.read_n(2) for each in clients], [[1, "OK"]] * 5)
+    leader = nodes.leader_of(servers)
+    with leader.client() as client:
+        for i in range(5):
+            check_whole(client, f"copy{i}")
+    # And when it dies. Whoever asked another node learns what became of it.
+    rest = nodes.others(servers, leader)
+    clients = [rest[i % 2].client() for i in range(5)]
+    all_sent(clients, "COPY", "source", "again")
+    leader.kill()
+    replies = [each.read() for each in clients]
+    with rest[0].client() as client:
+        for i, reply in enumerate(replies):
+            if reply == 1 or client("EXISTS", f"again{i}"):
+                check_whole(client, f"again{i}")
+            assert reply == 1 or str(reply).startswith("INDOUBT"), reply
+        wait_for("room for another copy", lambda: client.ask("COPY", "source", "last") == 1)
+        check_whole(client, "last")
 
 
 if __name__ == "__main__":
