@@ -41,7 +41,11 @@ void World::Machine::SendOnLink(uint64_t link, transport::ItemKind kind, std::st
   Wire& wire = world_->wires_[link - 1];
   if (world_->AreCut(wire.ends[0].node, wire.ends[1].node) ||
       world_->rng_.Below(1000) < world_->weather_.break_per_mille) {
-    if (!wire.is_broken && kind == transport::ItemKind::kRequest && link % 2 == 0) {
+    // Other mutants are caught without stragglers.
+    const Mutant mutant = world_->mutant_;
+    const bool has_stragglers = mutant == Mutant::kNone || mutant == Mutant::kSendersByLink;
+    if (has_stragglers && !wire.is_broken && kind == transport::ItemKind::kRequest &&
+        link % 2 == 0) {
       world_->SendStraggler(link, bytes);
     }
     world_->Break(link);

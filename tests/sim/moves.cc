@@ -166,6 +166,10 @@ void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionR
   const bool renews = (known.epoch < group.membership_index() || known.term < term) &&
                       world_->mutant_ != Mutant::kEpochNotRenewed;
   if (known.voters == members.voters && known.learners == members.learners && !renews) return;
+  // That mutant shows only if no report names a learner that comes and goes, which is rare.
+  const bool loses_learners =
+      world_->mutant_ == Mutant::kEpochNotRenewed && !world_->has_standbys();
+  if (loses_learners && !members.learners.empty()) return;
   if (!ReachesMeta() || world_->rng_.Below(200) < world_->weather_.loss_per_mille) return;
   const cluster::PartitionRecord record{
       group.commit_index(), members.voters, members.learners, {}, term};

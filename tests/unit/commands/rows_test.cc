@@ -110,6 +110,7 @@ class RequestMaker {
 };
 
 bool TakesKeys(const engine::Command& row) {
+  if (row.has(engine::kPubsub)) return false;  // a shard channel is routed as a key, and is none
   return row.keys.kind != engine::KeySpec::Kind::kNone && row.data != nullptr &&
          (row.acl & engine::kAclScripting) == 0 && !row.has(engine::kInternal);
 }
