@@ -141,9 +141,10 @@ def the_last_of_three_becomes_a_new_cluster():
     seed = f"127.0.0.1:{survivor.options['cluster_port']}"
     old = Server(copy, start=False, cluster_port=ports.take(), cluster_secret="secret", join=seed)
     old.launch()
-    wait_for("it is told why", lambda: f"belongs to cluster {old_id}" in old.log_text())
+    wait_for("it is told why", lambda: f"node {names[lost[1]]} to {old_id}" in old.log_text())
     assert "only with an empty data directory" in old.log_text()
-    old.kill()
+    wait_for("it finishes its start", lambda: "ready to accept connections" in old.log_text())
+    equal(old.terminate(), 0)
     with third.client() as c:
         assert names[lost[1]] not in c("CLUSTER", "NODES").decode()
         equal(c("GET", "k"), b"v")
