@@ -5,7 +5,7 @@
 //
 //     kNew ──snapshot begins──▶ kCopying ──its end──▶ kFollowing ──PSYNC FAILOVER──▶ kHandedOver
 //      ▲                                                 │ ▲                          │      │
-//      └────── the partition isn't the same any more ────┘ └── the Redis went on ─────┘      ▼
+//      └──── up to 0.4.0: it isn't the same any more ────┘ └── the Redis went on ─────┘      ▼
 //                                                        ▲                              no record
 //                 FAILOVER ─▶ kGivingBack ──PSYNC FAILOVER┘
 //

@@ -68,7 +68,7 @@ bool PublishesOnPartition(const Client& client, const std::vector<QueuedCommand>
     return Publishes(queued) ? !MayRun(client, queued) : queued.command->has(kPubsub);
   };
   return std::any_of(first, all.end(), may_publish) && std::ranges::none_of(all, needs_session) &&
-         client.core->AllRead(kProtocolMax);
+         client.core->AllRead(kProtocolWithOrderedMessages);
 }
 
 // A SELECT that the user may not run any more changes nothing for the commands after it.
