@@ -623,7 +623,7 @@ class HarnessTest(unittest.TestCase):
                 result = subprocess.run(command, capture_output=True, text=True, env=environment)
                 self.assertEqual(result.returncode, 1, result.stdout)
                 self.assertIn(found, result.stdout)
-                self.assertTrue(result.stdout.endswith("0 passed, 1 failed\n"), result.stdout[-300:])
+                self.assertTrue(result.stdout.endswith("0 passed, 1 failed, 0 skipped\n"), result.stdout[-300:])
 
     def test_too_little_load_is_void(self):
         command = [str(HERE / "run"), "--binary", BINARY, "--nodes", "1", "--rounds", "1", "--seconds", "1"]
