@@ -20,6 +20,7 @@ namespace {
 // Attempts come in pairs. The first has often met a script that was undone, or a distributed
 // transaction, and the second follows before the client has sent its next one.
 constexpr int kAttempts = 40;
+constexpr int64_t kAllAttemptsMs = 15'000;  // each takes long where leaders are busy
 constexpr uint64_t kPauseMs = 200;
 constexpr uint64_t kShortPauseMs = 2;
 // How often an attempt asks for the stores. They are often refused for the time of one write.
@@ -29,12 +30,13 @@ constexpr uint64_t kDeadlineMs = 15'000;
 
 class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
-  Attempt(engine::InternalClient* asker, int number, MakeViewer make_viewer)
+  Attempt(engine::InternalClient* asker, int number, int64_t last_ms, MakeViewer make_viewer)
       : asker_(asker),
         core_(asker->core),
         engine_(&core_->engine()),
         map_(engine_->shared_map()),
         number_(number),
+        last_ms_(last_ms),
         holder_(RandomSeed()),
         make_viewer_(std::move(make_viewer)),
         viewer_(make_viewer_(map_)) {}
@@ -120,7 +122,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   }
 
   void TryAgain() {
-    if (number_ == kAttempts) {
+    if (number_ == kAttempts || core_->clock().MonotonicMs() >= last_ms_) {
       return Fail(Status::IoError(
           "the partitions can't be seen at one moment, since a leader changes or is busy, one was "
           "just split, or this node gets its data from another one: try again"));
@@ -131,7 +133,9 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
       const uint64_t long_pause_ms = kPauseMs / 2 + self->holder_ % kPauseMs;
       const bool is_second = self->number_ % 2 == 0;
       self->core_->RunAfter(is_second ? long_pause_ms : kShortPauseMs, [self] {
-        std::make_shared<Attempt>(self->asker_, self->number_ + 1, self->make_viewer_)->Begin();
+        std::make_shared<Attempt>(self->asker_, self->number_ + 1, self->last_ms_,
+                                  self->make_viewer_)
+            ->Begin();
       });
     });
   }
@@ -162,6 +166,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   engine::Engine* const engine_;
   const std::shared_ptr<const engine::SlotMap> map_;
   const int number_;
+  const int64_t last_ms_;  // no attempt follows one that ends later; monotonic
   const uint64_t holder_;
   const MakeViewer make_viewer_;
   const Viewer viewer_;
@@ -202,7 +207,8 @@ void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done)
 }
 
 void TakeCut(engine::InternalClient* asker, MakeViewer make_viewer) {
-  std::make_shared<Attempt>(asker, 1, std::move(make_viewer))->Begin();
+  const int64_t last_ms = asker->core->clock().MonotonicMs() + kAllAttemptsMs;
+  std::make_shared<Attempt>(asker, 1, last_ms, std::move(make_viewer))->Begin();
 }
 
 }  // namespace holdfast::cluster

@@ -76,7 +76,9 @@ class PositionSearch : public std::enable_shared_from_this<PositionSearch> {
 
   void TakeCalm(const Answers& answers) {
     const int64_t took_ms = core_->clock().MonotonicMs() - asked_ms_;
-    trip_ms_ = std::min(took_ms, calm_rounds_ == 0 ? kLongestTripMs : trip_ms_);
+    // A single node has no distance, however slowly its cores answer.
+    const int64_t longest_ms = core_->engine().in_cluster() ? kLongestTripMs : 0;
+    trip_ms_ = std::min(took_ms, calm_rounds_ == 0 ? longest_ms : trip_ms_);
     ++calm_rounds_;
     const bool is_calm = std::ranges::all_of(
         answers, [](const resp::Reply& one) { return !one.is_error() && one.integer == 0; });
