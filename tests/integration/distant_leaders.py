@@ -24,6 +24,7 @@ def two_regions() -> Regions:
 @contextlib.contextmanager
 def counting(nodes: list[Server]):
     """At each node one client sends an INCR every 5 ms without waiting, and one sends pipelines of transactions."""
+    answered = set()  # the nodes whose stream has had a reply of each partition
     with contextlib.ExitStack() as stack:
 
         def stream(server: Server):
@@ -34,7 +35,10 @@ def counting(nodes: list[Server]):
                 c.send("INCR", f"{{{KEYS[next(sent) % PARTITIONS]}}}{name}")
                 time.sleep(0.005)
                 while c.has_reply():
-                    equal(c.read(), next(read) // PARTITIONS + 1)
+                    done = next(read)
+                    equal(c.read(), done // PARTITIONS + 1)
+                    if done >= PARTITIONS:
+                        answered.add(server)
 
             def finish():
                 for done in range(next(read), next(sent)):
@@ -50,7 +54,7 @@ def counting(nodes: list[Server]):
             return lambda: equal(c.pipeline(transaction * 2)[2::3], [[next(sums)], [next(sums)]])
 
         with working(*map(stream, nodes), *map(series, nodes)):
-            time.sleep(0.2)
+            wait_for("the clients are under way", lambda: len(answered) == len(nodes))
             yield
 
 
