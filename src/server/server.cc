@@ -417,8 +417,7 @@ Status Server::AwaitFounders() {
       const cluster::View& view = cluster_->view(core);
       // Until the founder has set the version, this node would serve as if there were old ones.
       const bool lacks_version = view.nodes.size() < 2 && !core.WhyNoNewRecords().empty();
-      // A removed node never learns it, and only sends its clients away.
-      waits |= (lacks_version && !core.redirect_after_removal) || view.members() < founders;
+      waits |= lacks_version || view.members() < founders;
     });
     if (!waits) loop_.Stop();
   });

@@ -4,8 +4,11 @@
 # also under: asan
 
 import contextlib
+import errno
 import http.client
 import shutil
+import signal
+import socket
 
 from etcd_json import UNAVAILABLE, Etcd, Refused, until_done
 from harness import Server, equal, main, ports, test, wait_for
@@ -86,6 +89,43 @@ def an_old_majority_grants_nothing():
 @test
 def nor_does_a_single_old_voter():
     grant_nothing_after_a_takeover(voters=1)
+
+
+def left_behind_after_a_new_password(end) -> Server:
+    """A node that returns after a recovery without it. Its store has the password only if `end` is a clean stop."""
+    old, survivor = cluster(2, own=lambda: {"http_port": ports.take()}, partitions=1, cores=1, flush_interval_ms=600_000)
+    equal(old.client()("ACL", "SETUSER", "default", "resetpass", ">new"), "OK")
+    old.login = survivor.login = {"password": "new"}
+    committed = int(raft(old, "meta")["commit"])
+    for each in (old, survivor):
+        wait_for("its log has the password", lambda each=each: int(raft(each, "meta")["applied"]) >= committed)
+    end(old)
+    survivor.kill()
+    recover_in_place([survivor])
+    old.log.unlink()
+    old.launch()
+    wait_for("it withdraws", lambda: REMOVED in old.log_text())
+    return old
+
+
+@test
+def a_node_that_returns_finishes_its_start_and_sends_its_clients_away():
+    old = left_behind_after_a_new_password(Server.terminate)
+    old.wait_ready()
+    assert old.client(password=None).error("INFO").startswith("NOAUTH")
+    assert REMOVED in old.client().error("GET", "k")
+    equal(status_of(old.options["http_port"], "/readyz"), 503)
+    equal(old.terminate(), 0)
+
+
+@test
+def a_node_that_returns_with_outdated_users_lets_no_client_in():
+    old = left_behind_after_a_new_password(Server.kill)
+    wait_for("it says so", lambda: "clients have to wait until this node knows the users" in old.log_text())
+    with socket.socket() as connection:
+        equal(connection.connect_ex(("127.0.0.1", old.port)), errno.ECONNREFUSED)
+    equal(status_of(old.options["http_port"], "/readyz"), 503)
+    equal(old.terminate(), -signal.SIGTERM)
 
 
 @test

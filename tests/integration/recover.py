@@ -143,8 +143,9 @@ def the_last_of_three_becomes_a_new_cluster():
     old.launch()
     wait_for("it is told why", lambda: f"node {names[lost[1]]} to {old_id}" in old.log_text())
     assert "only with an empty data directory" in old.log_text()
-    wait_for("it finishes its start", lambda: "ready to accept connections" in old.log_text())
-    equal(old.terminate(), 0)
+    wait_for("it withdraws", lambda: "this node was removed from the cluster" in old.log_text())
+    # Whether it opens its ports depends on what its store had at the kill: left_behind.py has both cases.
+    old.kill()
     with third.client() as c:
         assert names[lost[1]] not in c("CLUSTER", "NODES").decode()
         equal(c("GET", "k"), b"v")
