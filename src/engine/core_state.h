@@ -196,6 +196,7 @@ class CoreState : public PartitionHost {
   // ---- PartitionHost: calls that need the Core; see engine/core_state_calls.cc.
   std::span<const raft::NodeId> standbys() const final;
   void Deliver(const ReplyAddress& address, std::string bytes) final;
+  void AskWhetherGone(const Caller& caller, absl::AnyInvocable<void()> on_gone) final;
   void WakeClient(uint64_t client) final;
   void NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) final;
   void PublishKeyEvent(const KeyEvent& event) final;

@@ -37,6 +37,16 @@ void CoreState::Deliver(const ReplyAddress& address, std::string bytes) {
                       deliver = std::move(deliver)]() mutable { deliver(*there); });
 }
 
+void CoreState::AskWhetherGone(const Caller& caller, absl::AnyInvocable<void()> on_gone) {
+  if (caller.client == 0 && caller.link == 0) return;  // the node's own request
+  Post(caller.client_core, [home = &engine_->core(caller.client_core), client = caller.client,
+                            link = caller.link, on_gone = std::move(on_gone)]() mutable {
+    const bool is_there =
+        client != 0 ? home->FindClient(client) != nullptr : home->forwarding().HasCaller(link);
+    if (!is_there) on_gone();
+  });
+}
+
 void CoreState::WakeClient(uint64_t client) {
   AtOwner([client](Core& core) {
     if (Client* found = core.FindClient(client)) found->GateOpened();

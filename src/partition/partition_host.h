@@ -114,6 +114,9 @@ class PartitionHost {
   }
   // Hands a finished reply to its client, on whatever core.
   virtual void Deliver(const ReplyAddress& address, std::string bytes) = 0;
+  // Asks the caller's core whether its client, or the link to its node, is gone. If so, that core
+  // calls `on_gone` later, on its own thread.
+  virtual void AskWhetherGone(const Caller&, absl::AnyInvocable<void()> /*on_gone*/) {}
   // An event of a key is committed: publishes it to subscribers.
   virtual void PublishKeyEvent(const KeyEvent&) {}
   // Reports that this partition has published all events before these joint ones or, unless

@@ -91,7 +91,8 @@ struct Caller {
   std::string_view address;
   std::string_view name;
   uint64_t client = 0;       // its id, when it is connected to this node; 0: to another one
-  uint32_t client_core = 0;  // where it lives then
+  uint64_t link = 0;         // otherwise the link to its node, as PeerServer names it
+  uint32_t client_core = 0;  // the core of that client or link
   // The client may send the request again (request/once.h); valid while the command runs.
   const Once* once = nullptr;
 

@@ -231,6 +231,7 @@ Caller PeerRequest::MakeCaller() const {
   caller.address = address;
   caller.name = name;
   caller.client = client;
+  caller.link = link;
   caller.client_core = client_core;
   if (once.has_value()) caller.once = &*once;
   return caller;
@@ -249,6 +250,7 @@ void PeerRequest::SetCaller(const Caller& caller) {
   address = caller.address;
   name = caller.name;
   client = caller.client;
+  link = caller.link;
   client_core = caller.client_core;
   if (caller.once != nullptr) once = *caller.once;
 }

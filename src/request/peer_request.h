@@ -111,7 +111,8 @@ struct PeerRequest {
   std::optional<OnceLimit> once_limit;
   std::string address;  // of the client, for the slow log
   std::string name;
-  uint64_t client = 0;  // see Caller; these two don't leave the node
+  uint64_t client = 0;  // see Caller; these three don't leave the node
+  uint64_t link = 0;
   uint32_t client_core = 0;
   std::vector<PeerCommand> commands;      // kCommand: exactly one
   std::vector<WatchedKey> watched;        // of one partition: that of the request

@@ -53,6 +53,20 @@ def locks_are_renewed_and_passed_on_beside_a_long_read():
 
 
 @test
+def reads_end_when_their_clients_have_left():
+    """First those that wait behind the four that run."""
+    server = Server(partitions=1, cores=1)
+    c = server.client()
+    c("JSON.SET", "doc", "$", text({"heavy": [0] * 100_000, "allows more steps": "x" * 20_000_000}))
+    clients = [begin(server, "JSON.GET", "doc", SLOW_PATH) for _ in range(8)]
+    for leaving, ended in ((clients[4:], 4), (clients[:4], 8)):
+        assert not any(slow.has_reply() for slow in clients[:4])
+        for slow in leaving:
+            c("CLIENT", "KILL", "ADDR", "%s:%d" % slow.socket.getsockname())
+        wait_for("they have ended", lambda ended=ended: c.info("commandstats").get("cmdstat_json.get", "").startswith(f"calls={ended},"))
+
+
+@test
 def a_long_read_answers_as_of_its_start():
     for partitions in (1, 4):
         server = Server(partitions=partitions, cores=2)

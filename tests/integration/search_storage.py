@@ -11,7 +11,7 @@ import time
 
 from backups import restore, take
 from distributed_loads import KEYS, apart, are_apart, transaction
-from harness import Client, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
+from harness import Client, ReplyError, Server, equal, long, main, sanitized, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, node, paused, voters
 from redis_servers import Redis, follow, import_data
 from resp import Parser, encode
@@ -265,6 +265,31 @@ def a_search_ends_when_its_client_has_left():
         slow = begin_endless_search(server, c)
         c("CLIENT", "KILL", "TYPE", "normal") if is_killed else slow.close()
         wait_for("it has ended", lambda c=c: searches_ended(c) == 1)
+
+
+@sanitized
+@long
+@test
+def searches_end_when_the_node_of_their_clients_is_gone():
+    """Also those that wait for their turn. Until then they leave room for long JSON reads."""
+    count = 70
+    for partitions in (1, 4):
+        leader, follower, _ = cluster(partitions=partitions, cores=2, rebalance="no", cluster_election_timeout=5000)
+        lead_all(leader, partitions)
+        c = leader.client()
+        c(*"FT.CREATE i PREFIX 1 k: SCHEMA t TAG".split())
+        c.pipeline([("HSET", f"k:{i}", "t", i) for i in range(20_000)])
+        c("JSON.SET", "doc", "$", str([0] * 20_000))
+        wait_for("the index answers", lambda follower=follower: follower.client().ask("FT.SEARCH", "i", "@t:{none}") == [0])
+        ended, uses = searches_ended(c), info(c, "i")["number_of_uses"]
+        clients = [follower.client() for _ in range(count)]
+        for slow in clients:
+            slow.send("FT.SEARCH", "i", "@t:{tea" + "|*x*" * 10_000 + "}", "TIMEOUT", 2**31 - 1)
+        wait_for("they have begun", lambda c=c, uses=uses: info(c, "i")["number_of_uses"] >= uses + count)
+        equal(c("JSON.GET", "doc", "$[?@ > 0]"), b"[]")
+        equal(searches_ended(c), ended)
+        follower.kill()
+        wait_for("they have ended", lambda c=c, ended=ended: searches_ended(c) == ended + count)
 
 
 @long

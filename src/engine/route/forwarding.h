@@ -59,6 +59,8 @@ class Forwarding final : public RouterHost {
   // Items of kinds kRequest, kReply, kCancel and kNotice. Closes links that send nonsense.
   void OnItem(uint64_t link, transport::ItemKind kind, std::string_view bytes);
   void OnLinkDown(uint64_t link);
+  // Whether the link that PeerServer names so is still up.
+  bool HasCaller(uint64_t caller) const { return server_.HasCaller(caller); }
   // Leads or LeaderOf have changed. On every core. `leads`: what Leads was then, whatever it is
   // now.
   void LeaderChanged(uint32_t partition, bool leads);

@@ -45,9 +45,11 @@ PeerServer::Caller* PeerServer::CallerOf(uint64_t link) {
   return &caller;
 }
 
-void PeerServer::TakeSender(const Caller& caller, PeerRequest* request) {
+void PeerServer::TakeSender(const Caller& caller, PeerRequest* request) const {
   caller.sender->NoteLosses(request->losses);
   request->sender = caller.sender;
+  request->link = caller.id;
+  request->client_core = forwarding_.number();
 }
 
 std::string PeerServer::Resolve(PeerRequest* request) const {

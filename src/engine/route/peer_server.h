@@ -79,8 +79,8 @@ class PeerServer {
   Caller* CallerOf(uint64_t link);
   // Finds the commands' rows; empty, or the error to reply.
   std::string Resolve(PeerRequest* request) const;
-  // Notes the request's sender in it, and its losses in the sender.
-  static void TakeSender(const Caller& caller, PeerRequest* request);
+  // Notes the request's sender and link in it, and its losses in the sender.
+  void TakeSender(const Caller& caller, PeerRequest* request) const;
   // Sets Once::provable_until_ms by this node's clock.
   void TakeOnceLimit(PeerRequest* request) const;
   Status OnSeries(uint64_t link, std::string_view bytes);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <exception>
 #include <utility>
 
@@ -15,10 +16,11 @@ namespace {
 
 // A write takes two or three turns, and meets a slice in each.
 constexpr int64_t kDeferredSliceNs = 150'000;
-// So many take turns, each with a stack. The others wait.
-constexpr size_t kMostDeferredAtOnce = 64;
-// Of those, so many that aren't searches: only searches have a common limit for their memory.
-constexpr size_t kMostUncountedAtOnce = 4;
+// So many take turns, each with a stack, and the others wait. Only searches have a common limit for
+// their memory, so other reads are fewer.
+constexpr size_t kMostSearchesAtOnce = 64;
+constexpr size_t kMostOtherReadsAtOnce = 4;
+constexpr int64_t kLookForAbandonedMs = 1000;
 
 struct Unwanted {};
 
@@ -51,10 +53,7 @@ struct DeferredReplies::Reply {
         caller(context.caller),
         partitions(context.partitions()),
         job(std::move(the_job)) {}
-  ~Reply() {
-    is_wanted = false;
-    if (fiber != nullptr && !fiber->idle()) CHECK(fiber->Resume());
-  }
+  ~Reply() { StopWriting(); }
 
   // A search reads the indexes of its partitions, so it ends with their leadership. Its client's
   // later requests wait, so the next leader may run it. Any other read may have been followed by
@@ -96,6 +95,23 @@ struct DeferredReplies::Reply {
     }
   }
 
+  // Runs the job for one slice, and returns whether it is over.
+  bool WriteSlice(const Clock& clock) {
+    const int64_t begin_ns = clock.MonotonicNs();
+    slice_end_ns = begin_ns + kDeferredSliceNs;
+    if (fiber == nullptr) fiber = std::make_unique<Fiber>(kStackBytes);
+    const bool is_over =
+        fiber->idle() ? fiber->Run([this, &clock] { Write(clock); }) : fiber->Resume();
+    took_ns += clock.MonotonicNs() - begin_ns;
+    return is_over;
+  }
+
+  // Unwinds the job, if it has begun.
+  void StopWriting() {
+    is_wanted = false;
+    if (fiber != nullptr && !fiber->idle()) CHECK(fiber->Resume());
+  }
+
   // Runs on the fiber.
   void Write(const Clock& clock) {
     resp::Writer writer(&bytes, caller.get().protocol);
@@ -128,6 +144,9 @@ struct DeferredReplies::Reply {
   ExecResult result;
   std::vector<std::shared_ptr<WatchedGate>> gates;  // none for a search
   LongRuns::OnOver done;
+  // Set by the thread of the caller's core.
+  const std::shared_ptr<std::atomic<bool>> is_abandoned =
+      std::make_shared<std::atomic<bool>>(false);
 
   std::unique_ptr<Fiber> fiber;
   bool is_wanted = true;
@@ -168,16 +187,36 @@ void DeferredReplies::Schedule() {
   partition_->host()->RunSoon([this] { Continue(); });
 }
 
-void DeferredReplies::Continue() {
-  std::array<size_t, kMostDeferredAtOnce> running = {};  // positions in replies_
-  size_t count = 0;
-  size_t uncounted = 0;
-  for (size_t i = 0; i < replies_.size() && count < running.size(); ++i) {
-    const bool is_counted = replies_[i]->command.searches();
-    if (!is_counted) ++uncounted;
-    if (is_counted || uncounted <= kMostUncountedAtOnce) running[count++] = i;
+void DeferredReplies::LookForAbandoned() {
+  PartitionHost& host = *partition_->host();
+  const int64_t now_ms = host.clock().MonotonicMs();
+  if (now_ms - looked_ms_ < kLookForAbandonedMs) return;
+  looked_ms_ = now_ms;
+  for (const std::unique_ptr<Reply>& reply : replies_) {
+    host.AskWhetherGone(reply->caller.get(),
+                        [is_abandoned = reply->is_abandoned] { *is_abandoned = true; });
   }
-  const size_t at = running[turn_++ % count];
+}
+
+size_t DeferredReplies::TakeTurn() {
+  std::array<size_t, kMostSearchesAtOnce + kMostOtherReadsAtOnce> running = {};
+  size_t count = 0;
+  size_t free_for_searches = kMostSearchesAtOnce;
+  size_t free_for_others = kMostOtherReadsAtOnce;
+  for (size_t i = 0; i < replies_.size(); ++i) {
+    // It would keep its memory for as long as those before it run.
+    if (*replies_[i]->is_abandoned) return i;
+    size_t& free = replies_[i]->command.searches() ? free_for_searches : free_for_others;
+    if (free == 0) continue;
+    --free;
+    running[count++] = i;
+  }
+  return running[turn_++ % count];
+}
+
+void DeferredReplies::Continue() {
+  LookForAbandoned();
+  const size_t at = TakeTurn();
   const std::vector<Partition*> partitions = replies_[at]->partitions;
   partition_->host()->WithCoresLocked(partitions, [&] {
     if (!RunSlice(replies_[at].get())) return;
@@ -200,15 +239,12 @@ bool DeferredReplies::RunSlice(Reply* reply) {
     reply->Refuse();
     return true;
   }
-  const Clock& clock = partition_->host()->clock();
-  const int64_t begin_ns = clock.MonotonicNs();
-  reply->slice_end_ns = begin_ns + kDeferredSliceNs;
-  if (reply->fiber == nullptr) reply->fiber = std::make_unique<Fiber>(kStackBytes);
-  Fiber& fiber = *reply->fiber;
-  const bool is_over =
-      fiber.idle() ? fiber.Run([reply, &clock] { reply->Write(clock); }) : fiber.Resume();
-  reply->took_ns += clock.MonotonicNs() - begin_ns;
-  if (!is_over) return false;
+  if (*reply->is_abandoned) {
+    reply->StopWriting();
+    reply->bytes = "-ERR the client of this request has left\r\n";
+  } else if (!reply->WriteSlice(partition_->host()->clock())) {
+    return false;
+  }
   reply->ReturnClosedGates();
   partition_->Account({&reply->command, reply->args.args(), reply->db}, reply->caller.get(),
                       reply->took_ns, reply->bytes);

@@ -2,12 +2,14 @@
 //
 // The command has taken a snapshot, and has its gates. To its partitions it is over, so that it
 // holds up no request, unlike one that is suspended (long_runs.h). Its job then writes the reply in
-// short slices, each under the core locks of those partitions.
+// short slices, each under the core locks of those partitions. It is given up within a second when
+// its client, or the link to the client's node, is gone.
 //
 // A part of the partition that ran the command, on that one's thread.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -35,12 +37,17 @@ class DeferredReplies {
 
   void Schedule();
   void Continue();
+  // Has the replies marked that nobody awaits any more, once a second.
+  void LookForAbandoned();
+  // The position of the reply that gets the next slice. REQUIRES: there is a reply.
+  size_t TakeTurn();
   // Whether the reply is over.
   bool RunSlice(Reply* reply);
 
   Partition* const partition_;
   std::vector<std::unique_ptr<Reply>> replies_;
   size_t turn_ = 0;
+  int64_t looked_ms_ = 0;  // when LookForAbandoned asked last
   bool is_scheduled_ = false;
 };
 

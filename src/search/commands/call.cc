@@ -1,14 +1,11 @@
 #include "search/commands/call.h"
 
 #include <algorithm>
-#include <atomic>
-#include <memory>
 #include <utility>
 
 #include "access/acl_check.h"
 #include "base/protocol.h"
 #include "engine/core.h"
-#include "engine/engine.h"
 #include "partition/partition.h"
 #include "search/commands/parts.h"
 
@@ -27,33 +24,6 @@ constexpr std::string_view kStillIndexing =
 
 struct StartsOver {};
 struct Defers {};
-
-// Asks a client's core now and then whether the client is still there. One of another node always
-// counts as there. Only on the thread of the core that it was made for.
-class ClientWatch {
- public:
-  ClientWatch(engine::CoreState* core, const engine::Caller& caller, int64_t now_ms)
-      : core_(core), client_(caller.client), client_core_(caller.client_core), asked_ms_(now_ms) {}
-
-  bool HasLeft(int64_t now_ms) {
-    constexpr int64_t kAskEveryMs = 1000;
-    if (client_ != 0 && now_ms - asked_ms_ >= kAskEveryMs) {
-      asked_ms_ = now_ms;
-      engine::Core* const home = &core_->engine().core(client_core_);
-      core_->Post(client_core_, [home, client = client_, has_left = has_left_] {
-        *has_left = home->FindClient(client) == nullptr;
-      });
-    }
-    return *has_left_;
-  }
-
- private:
-  engine::CoreState* core_;
-  uint64_t client_;
-  uint32_t client_core_;
-  int64_t asked_ms_;
-  std::shared_ptr<std::atomic<bool>> has_left_ = std::make_shared<std::atomic<bool>>(false);
-};
 
 std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
   std::vector<engine::Partition*> partitions = ctx.partitions();
@@ -246,17 +216,13 @@ void Call::Answer(Snapshot snapshot, Read read) {
   } catch (const Defers&) {
     ctx.reply.out()->resize(reply_begin_);
   }
-  ClientWatch client(ctx.partition().host()->core(), ctx.caller, began_ms_);
   ctx.Defer([kept = std::move(snapshot), read = std::move(read), began_ms = began_ms_,
-             client = std::move(client), limit_ms = LimitMs(/*gives_way=*/true),
-             &clock = ctx.partition().host()->clock()](resp::Writer& reply,
-                                                       absl::FunctionRef<bool()> give_way) mutable {
+             limit_ms = LimitMs(/*gives_way=*/true), &clock = ctx.partition().host()->clock()](
+                resp::Writer& reply, absl::FunctionRef<bool()> give_way) mutable {
     const auto look_later = [&](uint64_t) {
       if (!give_way()) return;
       kept.CheckIntact();
-      const int64_t now_ms = clock.MonotonicMs();
-      if (now_ms - began_ms > limit_ms) ThrowTimeout(limit_ms);
-      if (client.HasLeft(now_ms)) throw Error{"ERR the client of this search has left"};
+      if (clock.MonotonicMs() - began_ms > limit_ms) ThrowTimeout(limit_ms);
     };
     try {
       kept.CheckIntact();
