@@ -123,9 +123,21 @@ def data_of_others_is_not_replaced():
     equal((server.directory / "dump.rdb").read_bytes(), old)
 
 
+def has_written_its_buffer(server: Server) -> bool:
+    """An idle store makes a table of LevelDB's log, and takes more room meanwhile."""
+    try:
+        return all(path.stat().st_size < MIB for path in server.directory.glob("partitions/0000/*.log"))
+    except FileNotFoundError:
+        return False
+
+
 def takes_writes_with(disk: SmallDisk, c: Client, free: int) -> bool:
-    disk.others(disk.size - disk.server.disk_bytes() - free)
-    wait_for("the node has seen it", lambda: abs(int(c.info("all")["disk_free_bytes"]) - free) < 5 * MIB)
+    def has_seen_it() -> bool:
+        # Measured each time, since a compaction may have been under way.
+        disk.others(disk.size - disk.server.disk_bytes() - free)
+        return abs(int(c.info("all")["disk_free_bytes"]) - free) < 5 * MIB
+
+    wait_for("the node has seen it", has_seen_it)
     return c.ask("SET", "k", "v") == "OK"
 
 
@@ -141,7 +153,7 @@ def clients_keep_the_room_of_a_full_disk():
         equal(c("CONFIG", "SET", "dbfilename", ""), "OK")
         equal(c("SAVE"), "OK")  # the stores have their room
         equal(c("CONFIG", "SET", "dbfilename", "dump.rdb"), "OK")
-        wait_for("the store is at rest", lambda: len(list(disk.server.directory.glob("partitions/0000/*.log"))) == 1)
+        wait_for("the store is at rest", lambda: has_written_its_buffer(disk.server))
         # A little more than writes need, which is the reserve and room for a compaction of the store.
         least = next(free for free in range(60, 200, 20) if takes_writes_with(disk, c, free * MIB))
         assert takes_writes_with(disk, c, (least + 20) * MIB)
