@@ -39,6 +39,13 @@ bool LogEnds::IsOlderThan(const data::Place& need) const {
   return last != last_.end() && need.index <= last->second.index && need.term > last->second.term;
 }
 
+bool LogEnds::NeedsUncommitted(const Part& part) const {
+  return std::ranges::any_of(part.needs, [this](const data::Place& need) {
+    return complete_.contains(need.partition) &&
+           (need.index > LastIndex(need.partition) || IsOlderThan(need));
+  });
+}
+
 void LogEnds::EndAfterDoubtedParts() {
   const auto is_doubted = [this](const data::Place& need) {
     const auto certain = certain_.find(need.partition);
@@ -48,7 +55,7 @@ void LogEnds::EndAfterDoubtedParts() {
   };
   for (const Part& part : parts_) {
     if (std::ranges::none_of(part.needs, is_doubted)) continue;
-    if (board_->StatusOf(part.needs) == CommitStatus::kLost) continue;
+    if (board_->StatusOf(part.needs) == CommitStatus::kLost || NeedsUncommitted(part)) continue;
     const auto next = term_begins_.upper_bound(data::Dependency(part.partition, part.index));
     if (next == term_begins_.end() || next->first != part.partition) continue;
     ends_[part.partition] = std::min(ends_[part.partition], next->second - 1);
@@ -71,7 +78,7 @@ const LogEnds::Indexes& LogEnds::Find() {
       if (part.index > end || std::none_of(part.needs.begin(), part.needs.end(), is_missing)) {
         continue;
       }
-      if (std::ranges::any_of(part.needs, is_lost)) continue;
+      if (std::ranges::any_of(part.needs, is_lost) || NeedsUncommitted(part)) continue;
       end = part.index - 1;
       changed = true;
     }
@@ -90,13 +97,9 @@ uint64_t LogEnds::LastIndex(uint32_t partition) const {
 }
 
 bool LogEnds::StaysComplete(uint32_t partition) const {
-  const auto is_uncommitted = [this](const data::Place& need) {
-    return complete_.contains(need.partition) &&
-           (need.index > LastIndex(need.partition) || IsOlderThan(need));
-  };
   const auto was_open = [&](const Part& part) {
     return part.partition == partition && part.index == ends_.at(partition) + 1 &&
-           std::ranges::any_of(part.needs, is_uncommitted);
+           NeedsUncommitted(part);
   };
   return complete_.contains(partition) &&
          (ends_.at(partition) == LastIndex(partition) || std::ranges::any_of(parts_, was_open));

@@ -51,7 +51,9 @@ class LogEnds {
   void Doubt(uint32_t partition) { certain_[partition] = ends_.at(partition); }
 
   // Notes that this log has all that its group committed. It doesn't end at a missing dependency,
-  // since the group may have served for hours after it.
+  // since the group may have served for hours after it. An entry that it lacks counts as lost, so
+  // the caller has to end this log with a new term. Parts that need such an entry then abort. To
+  // cut them off would also take the earlier parts of their entries, which may be final elsewhere.
   void NoteComplete(uint32_t partition) { complete_.insert(partition); }
 
   // Adds the next entry of a partition's log. `payload`: its effects; may be empty. Corruption when
@@ -63,8 +65,8 @@ class LogEnds {
   // same transaction. That happens since a store doesn't wait for what holds up other logs.
   // REQUIRES: Find was called.
   std::set<uint32_t> Torn() const;
-  // Whether a complete log keeps all that was final: it isn't cut, or only at a part that needs an
-  // entry which was never committed. REQUIRES: Find was called.
+  // Whether a complete log keeps all that was final: it isn't cut, or only at an entry with a part
+  // that needs one which was never committed. REQUIRES: Find was called.
   bool StaysComplete(uint32_t partition) const;
   // Whether any entry has a part of a local transaction.
   bool has_parts() const { return !parts_.empty(); }
@@ -80,6 +82,8 @@ class LogEnds {
   // Whether the log reaches the entry's index, but ends in an older term. Such a log is a deposed
   // leader's, and says nothing about the entry.
   bool IsOlderThan(const data::Place& need) const;
+  // Whether a complete log lacks an entry that the part needs.
+  bool NeedsUncommitted(const Part& part) const;
   void EndAfterDoubtedParts();
   uint64_t LastIndex(uint32_t partition) const;
 
