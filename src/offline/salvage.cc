@@ -340,7 +340,11 @@ class Salvager {
     }
     for (const auto& [id, copies] : held_) {
       for (const data::Dependency& dependency : txns[id].dependencies) {
-        if (!MayLack(dependency)) continue;
+        // The record has the last dependency that was written, which need not be the highest.
+        const auto may_be_torn = [&](const data::Trace& trace) {
+          return trace.other.first == dependency.first && MayLack(trace.other);
+        };
+        if (!MayLack(dependency) && std::ranges::none_of(txns[id].traces, may_be_torn)) continue;
         TornPair pair = FindTorn(id, txns[id], dependency.first, txns[dependency.first]);
         if (!pair.txns.empty() || pair.may_have_earlier) out_.torn_pairs.push_back(std::move(pair));
       }
