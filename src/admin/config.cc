@@ -352,6 +352,16 @@ constexpr std::string_view kConfigHelp[] = {
     "    Save the options in effect to this node's configuration file.",
 };
 
+// Whether CONFIG SET names an option that all nodes share.
+bool SetsOptionOfCluster(engine::Args args) {
+  for (size_t i = 2; i < args.size(); i += 2) {
+    const engine::Option* const option = engine::FindOption(args[i]);
+    if (option == nullptr) continue;
+    if ((option->flags & engine::kShared) != 0 || option->name == "requirepass") return true;
+  }
+  return false;
+}
+
 constexpr Row kConfigRows[] = {
     Container("config", "2.0.0", "Reads and changes options", kConfigHelp),
     HelpRow("config|help", "5.0.0"),
@@ -366,7 +376,8 @@ constexpr Row kConfigRows[] = {
     Row("config|set", ConfigSet, -4, kAdmin | kNoscript | kLoading | kStale | kAudited, "2.0.0",
         "parameter value [parameter value ...]",
         "Changes options; those that concern the data, at all nodes", "O(N) for N options")
-        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+        .Tips("request_policy:all_nodes response_policy:all_succeeded")
+        .AsksLeadersIf(SetsOptionOfCluster),
     Row("config|resetstat", ConfigResetstat, 2, kAdmin | kNoscript | kLoading | kStale, "2.0.0", "",
         "Sets this node's counters back to zero", "O(1)"),
     Row("config|rewrite", ConfigRewrite, 2, kAdmin | kNoscript | kLoading | kStale | kAudited,

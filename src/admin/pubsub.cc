@@ -235,30 +235,41 @@ constexpr std::string_view kPubsubHelp[] = {
 constexpr Row kPubsubRows[] = {
     Row("subscribe", Subscribe, -2, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "channel [channel ...]", "Has the messages of channels sent to this connection",
-        "O(N) for N channels"),
+        "O(N) for N channels")
+        .Traits(kRunsWhileSubscribed)
+        .Channels(ChannelUse::kSubscribes),
     Row("psubscribe", Psubscribe, -2, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "pattern [pattern ...]", "Subscribes to all channels whose names fit patterns",
-        "O(N) for N patterns"),
+        "O(N) for N patterns")
+        .Traits(kRunsWhileSubscribed)
+        .Channels(ChannelUse::kPatterns),
     Row("ssubscribe", Ssubscribe, -2, kPubsub | kNoscript | kLoading | kStale,
         KeysFrom(1, -1, 1, kKeyNotKey), "7.0.0", "shardchannel [shardchannel ...]",
-        "Has the messages of shard channels sent to this connection", "O(N) for N channels"),
+        "Has the messages of shard channels sent to this connection", "O(N) for N channels")
+        .Traits(kRunsWhileSubscribed)
+        .Channels(ChannelUse::kSubscribes),
     Row("unsubscribe", Unsubscribe, -1, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "[channel [channel ...]]", "Cancels subscriptions to the named channels, or to all",
-        "O(N) for N channels"),
+        "O(N) for N channels")
+        .Traits(kRunsWhileSubscribed),
     Row("punsubscribe", Punsubscribe, -1, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "[pattern [pattern ...]]", "Cancels subscriptions to the named patterns, or to all",
-        "O(N) for N patterns"),
+        "O(N) for N patterns")
+        .Traits(kRunsWhileSubscribed),
     Row("sunsubscribe", Sunsubscribe, -1, kPubsub | kNoscript | kLoading | kStale,
         KeysFrom(1, -1, 1, kKeyNotKey), "7.0.0", "[shardchannel [shardchannel ...]]",
-        "Cancels subscriptions to the named shard channels, or to all", "O(N) for N channels"),
+        "Cancels subscriptions to the named shard channels, or to all", "O(N) for N channels")
+        .Traits(kRunsWhileSubscribed),
     Row("publish", Publish, 3, kPubsub | kLoading | kStale | kFast | kMayReplicate, "2.0.0",
         "channel message", "Sends a message to a channel's subscribers at all nodes",
         "O(N + M) for N subscribers and M patterns")
-        .OnPartition(PublishOnPartition),
+        .OnPartition(PublishOnPartition)
+        .Channels(ChannelUse::kPublishes),
     Row("spublish", Spublish, 3, kPubsub | kLoading | kStale | kFast | kMayReplicate,
         KeyAt(1, kKeyNotKey), "7.0.0", "shardchannel message", "Does PUBLISH for shard channels",
         "O(N) for N subscribers")
-        .OnPartition(PublishOnPartition),
+        .OnPartition(PublishOnPartition)
+        .Channels(ChannelUse::kPublishes),
     Container("pubsub", "2.8.0", "Shows who subscribes to what", kPubsubHelp),
     HelpRow("pubsub|help", "6.2.0").Acl(0),
     Row("pubsub|channels", PubsubChannels, -2, kPubsub | kLoading | kStale, "2.8.0", "[pattern]",

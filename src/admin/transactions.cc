@@ -75,18 +75,22 @@ void Unwatch(SessionContext& ctx) {
 
 constexpr Row kTransactionRows[] = {
     Row("multi", Multi, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "1.2.0", "",
-        "Begins to queue commands for EXEC", "O(1)"),
+        "Begins to queue commands for EXEC", "O(1)")
+        .Traits(kRunsInsideMulti | kBeginsMulti),
     Row("discard", Discard, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.0.0", "",
-        "Drops the queued commands, and leaves MULTI", "O(N) for N commands"),
+        "Drops the queued commands, and leaves MULTI", "O(N) for N commands")
+        .Traits(kRunsInsideMulti),
     Row("exec", Exec, 1, kNoscript | kLoading | kStale | kSkipSlowlog, "1.2.0", "",
-        "Runs the queued commands as one transaction", "That of the commands"),
+        "Runs the queued commands as one transaction", "That of the commands")
+        .Traits(kRunsInsideMulti | kRunsQueued),
     Row("once", Once, -2, kNoscript | kMovableKeys | kPrefix, "0.2.0",
         "id [PX milliseconds] [command [arg [arg ...]]]",
         "Runs a command or transaction once: the same id gets the same reply, and changes nothing",
         "That of the command, and O(N) for a request of N bytes"),
     Row("watch", Watch, -2, kNoscript | kLoading | kStale | kFast | kAllowBusy,
         KeysFrom(1, -1, 1, kKeyRo), "2.2.0", "key [key ...]",
-        "Makes the next EXEC do nothing if one of these keys changes", "O(N) for N keys"),
+        "Makes the next EXEC do nothing if one of these keys changes", "O(N) for N keys")
+        .Traits(kRunsInsideMulti | kWatchesKeys),
     Row("unwatch", Unwatch, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.2.0", "",
         "Cancels every WATCH of this connection", "O(N) for N keys"),
 };

@@ -124,7 +124,7 @@ Command MakeCommand(const Row& row, const Family& family) {
   if (command.group.empty()) command.group = family.group;
   if (!row.has_own_acl()) command.acl = family.acl;
   command.acl |= ImpliedCategories(command);
-  if (command.name == "help") command.session = ContainerHelp;
+  if (command.has(kShowsHelp)) command.session = ContainerHelp;
   CHECK_MSG(command.data != nullptr || command.session != nullptr || !command.help.empty(),
             "a row has no handler");
   CHECK_MSG(
@@ -205,6 +205,7 @@ class JoinedTable final : public engine::CommandTable {
           subcommands_.push_back(MakeSorted(std::move(rows.mapped()), families[i]));
           for (Command& subcommand : subcommands_.back()) {
             subcommand.flags |= command.flags & kAsksLeaders;
+            subcommand.traits = subcommand.traits | command.traits;
           }
           command.subcommands = subcommands_.back();
         }
@@ -216,6 +217,7 @@ class JoinedTable final : public engine::CommandTable {
 
   void Number(Command* command) {
     command->id = static_cast<uint32_t>(by_id_.size());
+    command->table = this;
     by_id_.push_back(command);
   }
 

@@ -37,22 +37,6 @@ std::string ShowArgs(Args args) {
   return shown;
 }
 
-// Commands that run at once inside MULTI instead of being queued.
-bool RunsInsideMulti(const Command& command) {
-  const std::string_view name = command.name;
-  return command.parent.empty() && (name == "exec" || name == "discard" || name == "multi" ||
-                                    name == "watch" || name == "quit" || name == "reset");
-}
-
-// What a subscribed client may still send in RESP2, where it can't tell a message from a reply.
-bool AllowedWhileSubscribed(const Command& command) {
-  const std::string_view name = command.name;
-  return command.parent.empty() &&
-         (name == "ping" || name == "subscribe" || name == "unsubscribe" || name == "psubscribe" ||
-          name == "punsubscribe" || name == "ssubscribe" || name == "sunsubscribe" ||
-          name == "quit" || name == "reset");
-}
-
 std::string NotWhileSubscribed(const Command& command) {
   return "ERR Can't execute '" + FullName(command) +
          "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
@@ -130,8 +114,8 @@ void Reject(Client* client, const Command* command, std::string_view error) {
 
 void Refuse(Client* client, const Command& command, std::string_view error) {
   // The HTTP port has sent the transaction's commands behind it, and says that none of them ran.
-  if (client->by_http && command.name == "multi") client->in_multi = true;
-  if (!command.parent.empty() || command.name != "exec") {
+  if (client->by_http && command.has(kBeginsMulti)) client->in_multi = true;
+  if (!command.has(kRunsQueued)) {
     Reject(client, &command, error);
     return;
   }
@@ -226,7 +210,7 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
 // Whether too much waits on the way of the request. Asked only when something waits at all.
 bool MustWait(const Client& client, const Command& command, Args args, const Destination& where) {
   Router& router = client.core->router();
-  if (command.name == "exec") {
+  if (command.has(kRunsQueued)) {
     const Destination& all = client.queued_at;
     return !all.any_key && all.of_keys.size() == 1 &&
            router.Full(all.of_keys[0], client.queued_bytes);
@@ -247,27 +231,27 @@ bool MustWait(const Client& client, const Command& command, Args args, const Des
 bool MustWaitForReads(const Client& client, const Command& command, const Destination& where) {
   if (client.follower_slots.empty()) return false;
   if (IsKeyRead(command)) return where.is_multi_partition();
-  return command.route != Route::kSession || command.name == "exec" || command.name == "watch";
+  return command.route != Route::kSession || command.has(kRunsQueued) || command.has(kWatchesKeys);
 }
 
 bool ReadsPast(const Client& client, const Command& command, Args args) {
   return command.reads_past != nullptr && command.reads_past(client, args);
 }
 
+// Whether it counts the copies of all that the client has written, not of one partition's log.
 bool CountsCopies(const Command& command) {
-  return command.has(kBlocking) && command.parent.empty() &&
-         (command.name == "wait" || command.name == "waitaof");
+  return command.has(kCountsCopies) && command.route == Route::kSession;
 }
 
 // Whether the request becomes an operation that can queue behind a series, or a part of one.
 bool MayJoinSeries(const Client& client, const Command& command) {
-  if (command.name == "exec") {
+  if (command.has(kRunsQueued)) {
     return std::ranges::all_of(client.queued, [](const QueuedCommand& queued) {
       return queued.command->route != Route::kSession || queued.command->has(kPrefix);
     });
   }
-  if (client.in_multi) return !RunsInsideMulti(command);
-  if (command.route == Route::kSession) return command.name == "multi";
+  if (client.in_multi) return !command.has(kRunsInsideMulti);
+  if (command.route == Route::kSession) return command.has(kBeginsMulti);
   return MayRunDistributed(command) && !command.has(kBlocking);
 }
 
@@ -286,7 +270,7 @@ bool MustWaitForOthers(const Client& client, const Command& command, Args args) 
   if (client.map_epoch != engine.map().epoch()) return true;
   if (client.series_bytes != 0) return !MayJoinSeries(client, command);
   if (!engine.map().is_divided()) return false;
-  if (command.name != "exec") return RunsScript(command) && !client.in_multi;
+  if (!command.has(kRunsQueued)) return RunsScript(command) && !client.in_multi;
   return std::any_of(client.queued.begin(), client.queued.end(),
                      [](const QueuedCommand& queued) { return RunsScript(*queued.command); });
 }
@@ -347,7 +331,10 @@ void AfterRequest(Client* client, const Command* command) {
   // A pause held the request, and another reason to look at it again has ended that.
   if (client->pause_ticket != 0) client->core->LeavePause(client);
   if (client->tracking == nullptr || client->in_multi) return;
-  if (command == nullptr || command->parent != "client") client->tracking->caching = false;
+  // A container is here only if the request had no subcommand, and was refused.
+  const bool keeps_caching =
+      command != nullptr && command->has(kKeepsCaching) && command->subcommands.empty();
+  if (!keeps_caching) client->tracking->caching = false;
 }
 
 Dispatched Dispatch(Client* client, Args args) {
@@ -403,12 +390,12 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
       return done();
     }
   }
-  if (client->subscribed() && client->protocol == 2 && !AllowedWhileSubscribed(*command)) {
+  if (client->subscribed() && client->protocol == 2 && !command->has(kRunsWhileSubscribed)) {
     Refuse(client, *command, NotWhileSubscribed(*command));
     return done();
   }
   if (core->redirect_after_removal && SendAway(client, *command, args)) return done();
-  const bool queued = client->in_multi && !RunsInsideMulti(*command);
+  const bool queued = client->in_multi && !command->has(kRunsInsideMulti);
   if (const std::string_view busy = WhyBusy(*client, *command, where, queued); !busy.empty()) {
     Refuse(client, *command, busy);
     return done();
@@ -430,7 +417,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
   // Queued commands are shown when EXEC runs them, and EXEC behind them.
   const bool watched = core->engine().counters().monitors.load(std::memory_order_relaxed) > 0;
   const bool early = ShowsItselfEarly(*command) && !queued;
-  const bool shows_itself = early || queued || (client->in_multi && command->name == "exec");
+  const bool shows_itself = early || queued || (client->in_multi && command->has(kRunsQueued));
   if (watched && early) FeedMonitors(core, client->db, client->address, *command, args);
   queued ? Queue(client, *command, args, where) : RunNow(client, *command, args, where);
   // After the command, as in Redis: a client in MONITOR that sends RESET isn't shown it.

@@ -24,9 +24,7 @@
 namespace holdfast::engine {
 namespace {
 
-bool Publishes(const QueuedCommand& queued) {
-  return queued.command->name == "publish" || queued.command->name == "spublish";
-}
+bool Publishes(const QueuedCommand& queued) { return queued.command->publishes(); }
 
 // What EXEC runs. Commands on keys run on the partition as one unit. Session commands run on the
 // client's core afterwards, while the reply is put together (ReplyTransaction).
@@ -227,7 +225,7 @@ void RunAhead(Client* client, const QueuedCommand& queued) {
 // kin run ahead, and once more for their replies.
 void AddQueuedFieldNames(Client* client, TransactionRequest* transaction) {
   const auto is_import = [](const QueuedCommand& queued) {
-    return queued.command->parent == "himport";
+    return queued.command->has(kUsesFieldSets);
   };
   std::vector<QueuedCommand>& all = transaction->queued;
   if (std::none_of(all.begin(), all.end(), is_import)) return;

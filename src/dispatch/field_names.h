@@ -12,7 +12,7 @@
 namespace holdfast::engine {
 
 inline bool NeedsFieldNames(const Command& command) {
-  return command.parent == "himport" && command.name == "set";
+  return command.has(kUsesFieldSets) && command.route != Route::kSession;
 }
 
 // The request with the names, as views of `args` and of the client's field sets. Returns an error,

@@ -318,8 +318,7 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args) {
     return;
   }
 
-  if (command.name == "swapdb") {
-    // Would have to happen on all partitions at once.
+  if (command.has(kOnlyAtomic)) {
     resp::Writer(client->replies.Begin(nullptr), client->protocol).Error(kCrossSlot);
     FinishReply(client);
     client->core->CommandRejected(command, kCrossSlot);

@@ -14,15 +14,6 @@
 namespace holdfast::engine {
 namespace {
 
-bool SetsOptionOfCluster(Args args) {
-  for (size_t i = 2; i < args.size(); i += 2) {
-    const Option* const option = FindOption(args[i]);
-    if (option == nullptr) continue;
-    if ((option->flags & kShared) != 0 || option->name == "requirepass") return true;
-  }
-  return false;
-}
-
 // Where partitions are placed, a node may lead some while the meta group has no majority. They go
 // on serving, as they would have without the restart.
 bool ServesWithoutMeta(const Core& core, const std::vector<uint32_t>& partitions) {
@@ -38,7 +29,7 @@ bool ServesWithoutMeta(const Core& core, const std::vector<uint32_t>& partitions
 bool WouldLeaveNode(const Core& core, const Command& command, Args args) {
   const Engine& engine = core.engine();
   std::vector<uint32_t> partitions;
-  if (command.name == "watch") {
+  if (command.has(kWatchesKeys)) {
     for (const std::string_view key : args.subspan(1))
       partitions.push_back(engine.map().OfKey(key).id);
   } else if (command.route == Route::kSession) {
@@ -58,14 +49,14 @@ bool WouldLeaveNode(const Core& core, const Command& command, Args args) {
 }  // namespace
 
 bool AsksLeaders(const Command& command, Args args) {
-  if (command.parent == "config" && command.name == "set") return SetsOptionOfCluster(args);
+  if (command.asks_leaders != nullptr) return command.asks_leaders(args);
   return command.has(kWrite) || command.has(kAsksLeaders);
 }
 
 bool NeedsPresentUsers(const Client& client, const Command& command, Args args) {
   if (client.user == nullptr) return false;  // the node's own calls
   const Core& core = *client.core;
-  if (command.name == "exec") {
+  if (command.has(kRunsQueued)) {
     return std::ranges::any_of(client.queued, [&core](const QueuedCommand& one) {
       return WouldLeaveNode(core, *one.command, one.args.args());
     });

@@ -12,11 +12,11 @@ namespace holdfast::engine {
 namespace {
 
 bool NeedsCluster(const Command& command, Args args) {
-  if (command.name == "psync") return false;  // it has an error of its own, which Redis understands
+  if (command.has(kRunsWhenRemoved)) return false;
   if (command.route != Route::kSession || AsksLeaders(command, args)) return true;
-  if (!command.parent.empty()) return command.parent == "sentinel";
-  return command.has(kPubsub) || command.has(kBlocking) || command.name == "watch" ||
-         command.name == "exec";
+  if (!command.parent.empty()) return command.has(kSilentWhenRemoved);
+  return command.has(kPubsub) || command.has(kBlocking) || command.has(kWatchesKeys) ||
+         command.has(kRunsQueued);
 }
 
 // The slot of the first key; 0 without one.
@@ -34,8 +34,7 @@ bool SendAway(Client* client, const Command& command, Args args) {
     Refuse(client, command, kNodeRemoved);
     return true;
   }
-  // Libraries go to the next Sentinel when one is silent, but not all do after an error.
-  if (command.parent != "sentinel") {
+  if (!command.has(kSilentWhenRemoved)) {
     const std::string to = client->core->redirect_after_removal(*client);
     Refuse(client, command,
            to.empty() ? std::string(kNodeRemoved)

@@ -270,8 +270,7 @@ namespace {
 // refused.
 bool RunsAtomically(Core& core, const Command& command, const std::vector<uint32_t>& partitions) {
   if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
-  // KEYS takes long, and lets others run meanwhile; it sees each partition at another moment.
-  if (command.name == "keys") return false;
+  if (command.has(kNeverAtomic)) return false;
   if (!core.engine().in_cluster()) return true;
   if (!core.WhyNoNewRecords().empty()) return false;
   // What only counts or lists keys isn't worth that leaders move, or stay together.
@@ -286,7 +285,8 @@ void RunOnNamedPartition(Client* client, const Command& command, Args args) {
   const Engine& engine = client->core->engine();
   const bool is_own = client->user == nullptr;  // the node itself asks, and names groups
   // WAIT asks for the end of the log even without a cluster, for replicas that are a Redis.
-  if (!engine.in_cluster() && command.parent == "cluster" && !(is_own && command.name == "wait")) {
+  const bool needs_cluster = command.has(kAboutCluster) && !(is_own && command.has(kCountsCopies));
+  if (needs_cluster && !engine.in_cluster()) {
     Reject(client, &command, kNoCluster);
     return;
   }

@@ -8,9 +8,16 @@
 #include <string_view>
 #include <vector>
 
+#include "request/trait.h"
+
+namespace holdfast::script {
+struct SessionCall;
+}
+
 namespace holdfast::engine {
 
 class Client;
+class CommandTable;
 class Core;
 class ExecContext;
 class OwnedArgs;
@@ -45,6 +52,31 @@ using SendHandler = bool (*)(Client* client, const Command& command, Args args);
 // How many items at either end of a list a request uses, where its row's ElementUse can't say that;
 // see EndsUsedBy in request/key_part.h.
 using EndsHandler = uint64_t (*)(Args args);
+
+// Whether a request has a property that depends on its arguments.
+using RequestTest = bool (*)(Args args);
+// Whether args[i] is of some kind.
+using ArgumentTest = bool (*)(Args args, size_t i);
+
+// What a request does to a key with kKeyVariable: KeyFlag bits.
+using KeyFlagsHandler = uint32_t (*)(Args args);
+
+// See SafeToRepeatMs.
+using RepeatHandler = int64_t (*)(Args args);
+
+// Runs a session command for a script, which has no connection (script/session_call.h).
+using ScriptHandler = void (*)(script::SessionCall& call);
+
+// Whether args[i] is a secret (config/redact.h). The arity may be wrong.
+using SecretHandler = bool (*)(const Command& command, Args args, size_t i);
+
+// What the audit log shows of args[i], where that isn't all but the secrets. `is_in_doubt`: the
+// leader, which checks the arguments, may never have seen them.
+using AuditHandler = std::string_view (*)(Args args, size_t i, bool is_in_doubt);
+
+// Whether a request that has answered the error `reply` may have done a part of its work. Then the
+// audit log shows its arguments.
+using PartlyDoneHandler = bool (*)(Args args, std::string_view reply);
 
 // The flags that COMMAND reports, under Redis's names.
 enum CommandFlag : uint32_t {
@@ -183,6 +215,26 @@ enum class ElementUse : uint8_t {
   kNamedInPairs,  // every other one of those
 };
 
+// Which arguments of a command are channels that a user needs rights to.
+enum class ChannelUse : uint8_t {
+  kNone,
+  kPublishes,   // the first one; the second is the message
+  kSubscribes,  // all
+  kPatterns,    // all, as patterns that it subscribes to
+};
+
+// Which databases a command uses. Command::names_database finds those that are named.
+enum class DatabaseUse : uint8_t {
+  kSelected,          // if it uses any
+  kSelects,           // the first argument names the one of the commands after it
+  kSelectedAndNamed,  // it may write its key into another one
+  kNamed,
+  kAll,
+};
+
+// What the first argument of a command that runs a script is.
+enum class ScriptSource : uint8_t { kNone, kBody, kSha1, kFunction };
+
 // How the replies of several partitions become one.
 enum class Merge : uint8_t {
   kNone,
@@ -199,6 +251,7 @@ struct Command {
   std::string_view name = {};  // lower case
   int arity = 0;               // number of arguments with the name; negative: at least that many
   uint32_t flags = 0;
+  Trait traits = {};
   KeySpec keys = {};
   KeySpec more_keys = {};  // second specification, e.g. BITOP's sources
   KeySpec last_keys = {};  // third one: GEORADIUS's STOREDIST
@@ -221,6 +274,25 @@ struct Command {
   SendHandler send = nullptr;
   EndsHandler ends = nullptr;
   uint32_t acl = 0;
+  ChannelUse channels = ChannelUse::kNone;
+  DatabaseUse databases = DatabaseUse::kSelected;
+  ScriptSource script = ScriptSource::kNone;
+
+  // GET and SET need none of the following on their usual way. A null test says no.
+  ArgumentTest names_database = nullptr;
+  KeyFlagsHandler key_flags = nullptr;
+  RequestTest asks_leaders = nullptr;  // where kAsksLeaders holds for some requests only
+  RequestTest reads_index = nullptr;   // see ReadsIndex
+  RequestTest only_renews = nullptr;   // it gives its key more time, and changes nothing else
+  RepeatHandler safe_to_repeat_ms = nullptr;
+  ScriptHandler in_script = nullptr;  // null: the session handler runs, with a client for this call
+  SecretHandler is_secret = nullptr;
+  AuditHandler audited_as = nullptr;
+  PartlyDoneHandler partly_done = nullptr;
+  // What a client of the HTTP port can do instead of a command that needs a lasting connection.
+  // That of a container holds for its subcommands. Empty: the port runs the command.
+  std::string_view instead_over_http = {};
+
   std::string_view since = {};
   std::string_view group = {};
   std::string_view complexity = {};
@@ -237,8 +309,17 @@ struct Command {
   // Set by the table. `parent`: the container of a subcommand, else empty. `id`: the row's number.
   std::string_view parent = {};
   uint32_t id = 0;
+  const CommandTable* table = nullptr;
 
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
+  bool has(Trait trait) const {
+    return (static_cast<uint64_t>(traits) & static_cast<uint64_t>(trait)) != 0;
+  }
+  bool publishes() const { return channels == ChannelUse::kPublishes; }
+  // Its channels are shard channels, which have slots.
+  bool is_sharded() const { return has(kPubsub) && keys.kind != KeySpec::Kind::kNone; }
+  bool selects() const { return databases == DatabaseUse::kSelects; }
+  bool crosses_databases() const { return databases == DatabaseUse::kSelectedAndNamed; }
   bool names_prefix() const { return (keys.flags & kKeyPrefix) != 0; }
   // Its first argument names a search index, whose keys it reads (IndexName in row.h).
   bool searches() const { return names_prefix() && (keys.flags & kKeyNotKey) != 0; }

@@ -18,13 +18,17 @@
 
 namespace holdfast::commands {
 
+using engine::ChannelUse;
+using engine::DatabaseUse;
 using engine::ElementUse;
 using engine::Merge;
 using engine::Route;
+using engine::ScriptSource;
 using engine::ValueUse;
 using enum engine::AclCategory;
 using enum engine::CommandFlag;
 using enum engine::KeyFlag;
+using enum engine::Trait;
 
 // One key: the argument `at`.
 constexpr engine::KeySpec KeyAt(int at, uint32_t flags) {
@@ -141,6 +145,35 @@ class Row {
   constexpr Row& NeedsEveryPartition() { return Set(command_.needs_every_partition, true); }
   constexpr Row& RunsInEach() { return Set(command_.runs_in_each, true); }
   constexpr Row& Flags(uint32_t flags) { return Set(command_.flags, command_.flags | flags); }
+  constexpr Row& Traits(engine::Trait more) { return Set(command_.traits, command_.traits | more); }
+  constexpr Row& Channels(ChannelUse use) { return Set(command_.channels, use); }
+  constexpr Row& Databases(DatabaseUse use, engine::ArgumentTest names_one = nullptr) {
+    command_.databases = use;
+    return Set(command_.names_database, names_one);
+  }
+  constexpr Row& Script(ScriptSource source) { return Set(command_.script, source); }
+  constexpr Row& KeyFlags(engine::KeyFlagsHandler handler) {
+    return Set(command_.key_flags, handler);
+  }
+  constexpr Row& AsksLeadersIf(engine::RequestTest test) {
+    return Set(command_.asks_leaders, test);
+  }
+  constexpr Row& ReadsIndexIf(engine::RequestTest test) { return Set(command_.reads_index, test); }
+  constexpr Row& OnlyRenewsIf(engine::RequestTest test) { return Set(command_.only_renews, test); }
+  constexpr Row& SafeToRepeat(engine::RepeatHandler handler) {
+    return Set(command_.safe_to_repeat_ms, handler);
+  }
+  constexpr Row& InScript(engine::ScriptHandler handler) {
+    return Set(command_.in_script, handler);
+  }
+  constexpr Row& Secrets(engine::SecretHandler handler) { return Set(command_.is_secret, handler); }
+  constexpr Row& AuditedAs(engine::AuditHandler handler) {
+    return Set(command_.audited_as, handler);
+  }
+  constexpr Row& PartlyDoneIf(engine::PartlyDoneHandler handler) {
+    return Set(command_.partly_done, handler);
+  }
+  constexpr Row& NotOverHttp(Text instead) { return Set(command_.instead_over_http, instead); }
   constexpr Row& Tips(Text tips) { return Set(command_.tips, tips); }
   constexpr Row& Help(std::span<const Text> lines) { return Set(command_.help, lines); }
   // Replaces the family's group.
@@ -173,7 +206,8 @@ constexpr Row Container(std::string_view name, std::string_view since, std::stri
 
 // The subcommand HELP of a container. The table gives it its handler.
 constexpr Row HelpRow(std::string_view name, std::string_view since) {
-  return Row(name, 2, kLoading | kStale, since, "", "Explains each subcommand", "O(1)");
+  return Row(name, 2, kLoading | kStale, since, "", "Explains each subcommand", "O(1)")
+      .Traits(kShowsHelp);
 }
 
 }  // namespace holdfast::commands

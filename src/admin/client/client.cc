@@ -146,7 +146,8 @@ constexpr std::string_view kClientHelp[] = {
 };
 
 constexpr Row kClientRows[] = {
-    Container("client", "2.4.0", "Shows and controls connections", kClientHelp),
+    Container("client", "2.4.0", "Shows and controls connections", kClientHelp)
+        .Traits(kKeepsCaching),
     HelpRow("client|help", "5.0.0"),
     Row("client|id", ClientId, 2, kNoscript | kLoading | kStale, "5.0.0", "",
         "Tells the number that identifies this connection", "O(1)"),

@@ -187,7 +187,8 @@ void Reset(SessionContext& ctx) {
 
 constexpr Row kConnectionRows[] = {
     Row("ping", Ping, -1, kFast, "1.0.0", "[message]", "Answers PONG, or with its argument", "O(1)")
-        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+        .Tips("request_policy:all_shards response_policy:all_succeeded")
+        .Traits(kRunsWhileSubscribed),
     Row("echo", Echo, 2, kLoading | kStale | kFast, "1.0.0", "message", "Answers with its argument",
         "O(1)"),
     Row("hello", Hello, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.0.0",
@@ -198,9 +199,11 @@ constexpr Row kConnectionRows[] = {
     Row("select", Select, 2, kLoading | kStale | kFast, "1.0.0", "index",
         "Chooses the database that this connection works in", "O(1)"),
     Row("quit", Quit, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "1.0.0", "",
-        "Answers OK and hangs up", "O(1)"),
+        "Answers OK and hangs up", "O(1)")
+        .Traits(kRunsInsideMulti | kRunsWhileSubscribed),
     Row("reset", Reset, 1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.2.0",
-        "", "Puts this connection back into the state of a new one", "O(1)"),
+        "", "Puts this connection back into the state of a new one", "O(1)")
+        .Traits(kRunsInsideMulti | kRunsWhileSubscribed),
 };
 
 }  // namespace

@@ -490,7 +490,8 @@ constexpr std::string_view kClusterHelp[] = {
 };
 
 constexpr Row kClusterRows[] = {
-    Container("cluster", "3.0.0", "Shows and changes nodes and partitions", kClusterHelp),
+    Container("cluster", "3.0.0", "Shows and changes nodes and partitions", kClusterHelp)
+        .Traits(kAboutCluster),
     HelpRow("cluster|help", "5.0.0"),
     Row("cluster|addnode", ClusterAddnode, -4, kWrite | kAdmin | kNoscript | kNoMulti | kAudited,
         "0.1.0", "node-id cluster-address [client-address [tls-port [etcd-url]]]",
@@ -500,7 +501,8 @@ constexpr Row kClusterRows[] = {
         kWrite | kAdmin | kNoscript | kNoMulti | kAudited, "0.1.0", "node-id",
         "Moves a node's leaderships and copies to the others, then removes it for good",
         "O(N) for N nodes")
-        .RunsOn(Route::kMeta),
+        .RunsOn(Route::kMeta)
+        .Traits(kStartsMoves),
     Row("cluster|setnode", ClusterSetnode, 4, kWrite | kAdmin | kNoscript | kNoMulti | kAudited,
         "0.1.0", "node-id <MEMBER | REMOVED>",
         "Notes that a node has arrived or is gone; nodes send this", "O(1)")

@@ -233,7 +233,8 @@ constexpr Row kClusterShapeRows[] = {
     Row("cluster|setmove", ClusterSetmove, 6, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
         "0.3.0", "partition from-node-id to-node-id milliseconds",
         "Plans the move of a copy; CLUSTER MOVE sends this", "O(N) for N partitions")
-        .RunsOn(Route::kMeta),
+        .RunsOn(Route::kMeta)
+        .Traits(kStartsMoves),
     Row("cluster|setshape", ClusterSetshape, 3, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
         "0.3.0", "shape", "Notes which partitions there are; nodes send this",
         "O(N) for N partitions")

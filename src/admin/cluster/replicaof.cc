@@ -266,7 +266,8 @@ constexpr Row kReplicaofRows[] = {
         "Takes the settings and acknowledgements of a Redis replica", "O(1)"),
     Row("psync", Psync, -3,
         kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAtFirstCore | kAsksLeaders, "2.8.0", "",
-        "Feeds a Redis replica, from where it stopped if possible", ""),
+        "Feeds a Redis replica, from where it stopped if possible", "")
+        .Traits(kRunsWhenRemoved),
     Row("sync", Sync, 1,
         kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAtFirstCore | kAsksLeaders, "1.0.0", "",
         "Feeds a Redis replica, beginning with all data", ""),

@@ -427,12 +427,14 @@ constexpr Row kReplicationRows[] = {
         "Waits until so many replicas have this connection's writes", "O(N) for N partitions")
         .Group("generic")
         .Acl(kAclConnection)
-        .Tips("request_policy:all_shards response_policy:agg_min"),
+        .Tips("request_policy:all_shards response_policy:agg_min")
+        .Traits(kCountsCopies),
     Row("waitaof", Waitaof, 4, kBlocking, "7.2.0", "numlocal numreplicas timeout",
         "Does WAIT, but counts only copies that are synced to disk", "O(N) for N partitions")
         .Group("generic")
         .Acl(kAclConnection)
-        .Tips("request_policy:all_shards response_policy:agg_min"),
+        .Tips("request_policy:all_shards response_policy:agg_min")
+        .Traits(kCountsCopies),
     Row("role", Role, 1, kNoscript | kLoading | kStale | kFast, "2.8.12", "",
         "Says whether a Redis is followed, and lists the other nodes and replicas",
         "O(N) for N nodes")
@@ -443,7 +445,8 @@ constexpr Row kReadonlyRows[] = {
     Row("cluster|wait", ClusterWait, -5, kAdmin | kNoscript | kNoMulti | kBlocking, "0.1.0",
         "partition copies timeout [index]",
         "Waits until other nodes have a partition's log on disk", "O(1)")
-        .RunsOn(Route::kPartition),
+        .RunsOn(Route::kPartition)
+        .Traits(kCountsCopies),
     Row("readonly", Readonly, 1, kLoading | kStale | kFast, "3.0.0", "",
         "Lets this node answer the connection's reads of keys that another node leads", "O(1)")
         .Acl(kAclConnection),

@@ -203,7 +203,8 @@ constexpr std::string_view kSentinelHelp[] = {
 constexpr Row kSentinelRows[] = {
     Container("sentinel", "2.8.4", "Answers clients that are configured for Sentinel",
               kSentinelHelp)
-        .Flags(kAdmin),
+        .Flags(kAdmin)
+        .Traits(kSilentWhenRemoved),
     HelpRow("sentinel|help", "6.2.0"),
     Row("sentinel|get-master-addr-by-name", SentinelGetMasterAddrByName, 3, kAdmin, "2.8.4",
         "master-name", "Tells the address of the node that stands for the master",

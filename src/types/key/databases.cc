@@ -411,7 +411,8 @@ constexpr Row kDatabaseRows[] = {
         "Lists every key of this database that fits a pattern", "O(N) for N keys in the database")
         .RunsOn(Route::kEveryPartition, Merge::kConcatArrays)
         .Acl(kAclKeyspace | kAclDangerous)
-        .Tips("request_policy:all_shards nondeterministic_output_order"),
+        .Tips("request_policy:all_shards nondeterministic_output_order")
+        .Traits(kNeverAtomic),
     Row("locklist", Locklist, -1, kReadonly, "0.4.0", "[COUNT count]",
         "Names the locks that are held in this database",
         "O(N) for N locks, sessions and keys of sessions")
@@ -457,7 +458,8 @@ constexpr Row kDatabaseRows[] = {
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
         .RunsInEach()
         .Group("server")
-        .Acl(kAclKeyspace | kAclDangerous),
+        .Acl(kAclKeyspace | kAclDangerous)
+        .Traits(kOnlyAtomic),
 };
 
 }  // namespace

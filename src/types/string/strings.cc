@@ -364,7 +364,8 @@ constexpr Row kStringRows[] = {
         "Writes a string, with an optional condition and time to live",
         "O(1); O(log N) among N keys that expire")
         .MoreKeys(KeyAfter("SESSION", 3, kKeyRo | kKeyAccess))
-        .Values(ValueUse::kWithOptions),
+        .Values(ValueUse::kWithOptions)
+        .Traits(kNeedsLittle),
     Row("setnx", Setnx, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyOw | kKeyInsert), "1.0.0",
         "key value", "Writes a string, unless the key exists", "O(1)"),
     Row("setex", Setex, 4, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "2.0.0",
