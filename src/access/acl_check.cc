@@ -24,35 +24,36 @@ struct ChannelArgs {
 };
 
 ChannelArgs ChannelsOf(const Command& command, Args args) {
-  if ((command.acl & kAclPubsub) == 0 || !command.parent.empty()) return {};
-  const std::string_view name = command.name;
-  if (name == "publish" || name == "spublish") return {1, 2, false};
-  if (name == "subscribe" || name == "ssubscribe") return {1, args.size(), false};
-  if (name == "psubscribe") return {1, args.size(), true};
+  switch (command.channels) {
+    case ChannelUse::kNone:
+      return {};
+    case ChannelUse::kPublishes:
+      return {1, 2, false};
+    case ChannelUse::kSubscribes:
+      return {1, args.size(), false};
+    case ChannelUse::kPatterns:
+      return {1, args.size(), true};
+  }
   return {};
 }
 
 bool UsesSelectedDatabase(const Command& command) {
-  if ((command.acl & kAclPubsub) != 0 || command.name == "swapdb") return false;
+  if ((command.acl & kAclPubsub) != 0 || command.databases == DatabaseUse::kNamed) return false;
   return command.route != Route::kSession || command.keys.kind != KeySpec::Kind::kNone ||
          (command.acl & (kAclKeyspace | kAclRead | kAclWrite)) != 0;
 }
 
-bool NamesDatabase(const Command& command, Args args, size_t i) {
-  if (command.name == "copy") return i > 3 && EqualsIgnoreCase(args[i - 1], "DB");
-  return command.name == "select" || command.name == "swapdb" || (command.name == "move" && i == 2);
-}
-
 AclVerdict CheckDatabases(const AclSelector& selector, const Request& request) {
   const Command& command = *request.command;
-  if (command.name == "flushall" ||
+  if (command.databases == DatabaseUse::kAll ||
       (UsesSelectedDatabase(command) && !selector.AllowsDatabase(request.db))) {
     return {AclDenial::kDatabase, 0};
   }
-  for (size_t i = 1; i < request.args.size() && command.parent.empty(); ++i) {
+  if (command.names_database == nullptr) return {};
+  for (size_t i = 1; i < request.args.size(); ++i) {
     int64_t db = 0;
     // What is no database's number is refused by the handler.
-    if (NamesDatabase(command, request.args, i) && ParseInt64(request.args[i], &db) && db >= 0 &&
+    if (command.names_database(request.args, i) && ParseInt64(request.args[i], &db) && db >= 0 &&
         db < data::kLogicalDatabases && !selector.AllowsDatabase(static_cast<uint32_t>(db))) {
       return {AclDenial::kDatabase, i};
     }

@@ -21,6 +21,7 @@
 #include "base/rng.h"
 #include "cluster/meta/acl_file.h"
 #include "cluster/meta/users.h"
+#include "config/redact.h"
 #include "engine/client/access_control.h"
 
 namespace holdfast::commands {
@@ -424,6 +425,60 @@ constexpr std::string_view kAclHelp[] = {
     "    Say as which user this connection is logged in.",
 };
 
+// ---- What logs may show
+
+// Whether args[i] of ACL SETUSER or DELUSER has the form of a password or its hash. One is in the
+// place of the name if that was forgotten.
+bool IsPasswordRule(engine::Args args, size_t i) {
+  return args[i].substr(0, 1).find_first_of(i == 2 ? ">" : "><#!") == 0;
+}
+
+// Whether a word of ACL SETUSER has the form of a rule, or of a selector's part.
+bool LooksLikeRule(std::string_view word) {
+  constexpr std::string_view kKeywords[] = {"on",
+                                            "off",
+                                            "nopass",
+                                            "resetpass",
+                                            "reset",
+                                            "allkeys",
+                                            "resetkeys",
+                                            "allchannels",
+                                            "allcommands",
+                                            "resetchannels",
+                                            "nocommands",
+                                            "alldbs",
+                                            "resetdbs",
+                                            "clearselectors",
+                                            "sanitize-payload",
+                                            "skip-sanitize-payload"};
+  if (word.ends_with(')')) word.remove_suffix(1);
+  if (word.find_first_of("+-~%&(") == 0 || EqualsIgnoreCase(word.substr(0, 3), "db=")) return true;
+  return std::ranges::any_of(kKeywords, [word](auto one) { return EqualsIgnoreCase(word, one); });
+}
+
+// MONITOR and SLOWLOG show no rule, as in Redis. The audit log has to say which rights were given.
+std::string_view AuditedRule(engine::Args args, size_t i, bool is_in_doubt) {
+  const bool may_be_password = i > 2 && is_in_doubt && !LooksLikeRule(args[i]);
+  return IsPasswordRule(args, i) || may_be_password ? engine::kRedacted : args[i];
+}
+
+bool IsDeluserSecret(const engine::Command&, engine::Args args, size_t i) {
+  return IsPasswordRule(args, i);
+}
+
+// ACL RESTTOKEN user password.
+bool IsResttokenSecret(const engine::Command&, engine::Args, size_t i) { return i > 2; }
+
+// ACL DRYRUN user command [argument …]. The request may be malformed, so all its arguments count if
+// the command or any of its subcommands has secrets.
+bool IsDryrunSecret(const engine::Command& dryrun, engine::Args args, size_t i) {
+  if (i < 4) return false;
+  const engine::Command* const tried = dryrun.table->Find(args[3]);
+  if (tried == nullptr) return false;
+  const auto has_secrets = [](const engine::Command& one) { return one.is_secret != nullptr; };
+  return has_secrets(*tried) || std::ranges::any_of(tried->subcommands, has_secrets);
+}
+
 constexpr Row kAclRows[] = {
     Container("acl", "6.0.0", "Manages the cluster's users and their rights", kAclHelp),
     HelpRow("acl|help", "6.0.0"),
@@ -432,7 +487,8 @@ constexpr Row kAclRows[] = {
     Row("acl|resttoken", AclResttoken, 4, kNoscript | kLoading | kStale, "0.2.0",
         "username password", "Makes the token by which programs use the HTTP port as a user",
         "O(1)")
-        .ListedAfter("users"),
+        .ListedAfter("users")
+        .Secrets(IsResttokenSecret),
     Row("acl|users", AclUsers, 2, kAdmin | kNoscript | kLoading | kStale, "6.0.0", "",
         "Names all users", "O(N) for N users"),
     Row("acl|list", AclList, 2, kAdmin | kNoscript | kLoading | kStale, "6.0.0", "",
@@ -446,18 +502,22 @@ constexpr Row kAclRows[] = {
     Row("acl|dryrun", AclDryrun, -4, kAdmin | kNoscript | kLoading | kStale, "7.0.0",
         "username command [arg [arg ...]]",
         "Checks a request against a user's rights, and runs nothing",
-        "O(N*M) for N arguments and M rules"),
+        "O(N*M) for N arguments and M rules")
+        .Secrets(IsDryrunSecret),
     Row("acl|log", AclLogShow, -2, kAdmin | kNoscript | kLoading | kStale, "6.0.0",
         "[count | RESET]", "Lists or forgets the requests and logins that this node has refused",
         "O(N) for N entries"),
     Row("acl|setuser", AclSetuser, -3,
         kAdmin | kNoscript | kLoading | kStale | kAsksLeaders | kAudited, "6.0.0",
         "username [rule [rule ...]]",
-        "Applies rules to a user at all nodes, and creates a missing one", "O(N) for N rules"),
+        "Applies rules to a user at all nodes, and creates a missing one", "O(N) for N rules")
+        .Secrets(engine::IsAnyArgument)
+        .AuditedAs(AuditedRule),
     Row("acl|deluser", AclDeluser, -3,
         kAdmin | kNoscript | kLoading | kStale | kAsksLeaders | kAudited, "6.0.0",
         "username [username ...]", "Drops users at all nodes, and closes their connections",
-        "O(N) for N users and connections"),
+        "O(N) for N users and connections")
+        .Secrets(IsDeluserSecret),
     Row("acl|save", AclSave, 2, kAdmin | kNoscript | kLoading | kStale | kAudited, "6.0.0", "",
         "Writes all users to this node's aclfile", "O(N) for N users"),
     Row("acl|load", AclLoad, 2, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders | kAudited,

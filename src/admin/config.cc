@@ -18,6 +18,7 @@
 #include "cluster/meta/users.h"
 #include "config/config.h"
 #include "config/descriptors.h"
+#include "config/redact.h"
 #include "net/tls.h"
 
 namespace holdfast::commands {
@@ -362,6 +363,20 @@ bool SetsOptionOfCluster(engine::Args args) {
   return false;
 }
 
+// CONFIG SET changes the cluster's options, the node's, and the password one after the other. So it
+// may fail after it has set some, but only if all names and values are valid.
+bool MayHaveSetSomeOptions(engine::Args args, std::string_view reply) {
+  const engine::Args pairs = args.subspan(2);
+  if (pairs.size() < 4 || pairs.size() % 2 != 0) return false;
+  Config scratch;
+  for (size_t i = 0; i < pairs.size(); i += 2) {
+    const engine::Option* const option = engine::FindOption(pairs[i]);
+    if (option == nullptr || !SetOption(&scratch, *option, pairs[i + 1]).ok()) return false;
+  }
+  // Whether an immutable option would change depends on the node's options, so the reply tells.
+  return ChangeOptions(scratch, pairs).ok() && reply.find("immutable") == std::string_view::npos;
+}
+
 constexpr Row kConfigRows[] = {
     Container("config", "2.0.0", "Reads and changes options", kConfigHelp),
     HelpRow("config|help", "5.0.0"),
@@ -377,7 +392,9 @@ constexpr Row kConfigRows[] = {
         "parameter value [parameter value ...]",
         "Changes options; those that concern the data, at all nodes", "O(N) for N options")
         .Tips("request_policy:all_nodes response_policy:all_succeeded")
-        .AsksLeadersIf(SetsOptionOfCluster),
+        .AsksLeadersIf(SetsOptionOfCluster)
+        .Secrets(engine::IsValueOfSecretOption)
+        .PartlyDoneIf(MayHaveSetSomeOptions),
     Row("config|resetstat", ConfigResetstat, 2, kAdmin | kNoscript | kLoading | kStale, "2.0.0", "",
         "Sets this node's counters back to zero", "O(1)"),
     Row("config|rewrite", ConfigRewrite, 2, kAdmin | kNoscript | kLoading | kStale | kAudited,

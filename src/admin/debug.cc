@@ -9,8 +9,11 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "dispatch/gather.h"
+#include "dispatch/internal_client.h"
 #include "engine/engine.h"
+#include "partition/partition.h"
 #include "script/scripting.h"
+#include "script/session_call.h"
 #include "types/rows.h"
 
 namespace holdfast::commands {
@@ -189,9 +192,33 @@ void Debug(SessionContext& ctx) {
   ctx.ErrorUnknownSubcommand();
 }
 
+// The parts of DEBUG that tests want scripts to call: PROTOCOL and SLEEP.
+void DebugInScript(script::SessionCall& call) {
+  const engine::Args args = call.args;
+  engine::Partition& partition = call.context.partition();
+  Core& core = partition.host()->core()->at_work();
+  if (args.size() == 3 && EqualsIgnoreCase(args[1], "protocol")) {
+    engine::Client* const client = ServicesOf(core).scripting->ClientOf(core);
+    SessionContext session(client, call.command, args, &call.reply);
+    return Debug(session);
+  }
+  double seconds;
+  if (args.size() != 3 || !EqualsIgnoreCase(args[1], "sleep") || !ParseDouble(args[2], &seconds) ||
+      !(seconds >= 0 && seconds <= 60)) {
+    call.is_refused = true;
+    return;
+  }
+  const int64_t until_ms = core.clock().MonotonicMs() + static_cast<int64_t>(seconds * 1000);
+  while (core.clock().MonotonicMs() <= until_ms && partition.runs().Await().empty()) {
+  }
+  call.reply.Ok();
+}
+
 constexpr Row kDebugRows[] = {
     Row("debug", Debug, -2, kAdmin | kNoscript | kLoading | kStale, "1.0.0", "",
-        "Offers aids for tests; DEBUG HELP lists them", "That of the subcommand"),
+        "Offers aids for tests; DEBUG HELP lists them", "That of the subcommand")
+        .Traits(kDebugs)
+        .InScript(DebugInScript),
 };
 
 }  // namespace

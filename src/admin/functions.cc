@@ -24,6 +24,7 @@
 #include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/meta/meta_table.h"
+#include "config/redact.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
@@ -503,6 +504,16 @@ constexpr std::string_view kChangeTips = "request_policy:all_shards response_pol
 
 // Unlike in Redis, MULTI can't queue what reads or changes libraries: a transaction doesn't include
 // the meta partition, which has them.
+// Code may have secrets. Its first line names the library.
+std::string_view AuditedCode(engine::Args args, size_t i, bool) {
+  return args[i].substr(0, args[i].find('\n'));
+}
+
+// The payload of FUNCTION RESTORE is code too.
+std::string_view AuditedPayload(engine::Args args, size_t i, bool) {
+  return i == 2 ? engine::kRedacted : args[i];
+}
+
 constexpr Row kFunctionRows[] = {
     Container("function", "7.0.0", "Manages the cluster's libraries of Lua functions",
               kFunctionHelp),
@@ -511,7 +522,8 @@ constexpr Row kFunctionRows[] = {
         "7.0.0", "[REPLACE] function-code", "Installs a library at all nodes",
         "O(N) for N bytes of code")
         .OnMeta(ApplyFunctionLoad)
-        .Tips(kChangeTips),
+        .Tips(kChangeTips)
+        .AuditedAs(AuditedCode),
     Row("function|delete", FunctionChange, 3, kNoscript | kWrite | kNoMulti | kAudited, "7.0.0",
         "library-name", "Drops a library at all nodes", "O(N) for N functions")
         .OnMeta(ApplyFunctionDelete)
@@ -524,7 +536,8 @@ constexpr Row kFunctionRows[] = {
         "7.0.0", "serialized-value [FLUSH | APPEND | REPLACE]",
         "Installs the libraries that FUNCTION DUMP has encoded", "O(N) for N bytes of code")
         .OnMeta(ApplyFunctionRestore)
-        .Tips(kChangeTips),
+        .Tips(kChangeTips)
+        .AuditedAs(AuditedPayload),
     Row("function|claim", FunctionClaim, 4, kAdmin | kNoscript | kNoMulti | kInternal, "0.4.0",
         "request node", "Takes a recent change of libraries as a node's own; nodes send this",
         "O(N) for N recent changes")

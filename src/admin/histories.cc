@@ -58,7 +58,8 @@ constexpr std::string_view kFeedHelp[] = {
 constexpr Row kHistoryReaderRows[] = {
     Container("history", "0.3.0",
               "Manages histories: the order and the past of the keys with a prefix", kHistoryHelp)
-        .Flags(kAsksLeaders),
+        .Flags(kAsksLeaders)
+        .Traits(kClosesRevisions),
     HelpRow("history|help", "0.3.0"),
     Row("history|keep", HistoryKeep, -4, kAdmin | kByItself, "0.3.0",
         "prefix milliseconds [BYTES bytes]",
@@ -73,7 +74,8 @@ constexpr Row kHistoryReaderRows[] = {
         .ReadsPast(AlwaysReadsPast)
         .Acl(kAclRead | kAclString),
     Container("feed", "0.3.0", "Pushes the changes of histories to this connection", kFeedHelp)
-        .Flags(kAsksLeaders),
+        .Flags(kAsksLeaders)
+        .NotOverHttp("GET /changes/<prefix>?after=<revision>, or send CHANGES with BLOCK"),
     HelpRow("feed|help", "0.3.0"),
     Row("feed|start", FeedStart, -6, kReadonly | kByItself, PrefixAt(3), "0.3.0",
         "id prefix <AFTER <revision | NOW | BEGINNING> | SINCE unix-time-milliseconds> [FROM name] "

@@ -16,7 +16,8 @@ void Monitor(engine::SessionContext& ctx) {
 
 constexpr Row kMonitorRows[] = {
     Row("monitor", Monitor, 1, kAdmin | kNoscript | kLoading | kStale, "1.0.0", "",
-        "Shows this connection each command that runs at this node", ""),
+        "Shows this connection each command that runs at this node", "")
+        .NotOverHttp(kUseRedisPort),
 };
 
 }  // namespace

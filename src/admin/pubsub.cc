@@ -12,6 +12,8 @@
 #include "admin/rows.h"
 #include "base/hash.h"
 #include "dispatch/session_context.h"
+#include "script/call.h"
+#include "script/session_call.h"
 
 namespace holdfast::commands {
 namespace {
@@ -122,8 +124,12 @@ void PublishWhenCommitted(SessionContext& ctx, const PubSub::Publication& public
 
 // For a transaction in which a script follows: the message has to go the way of that script's.
 void PublishOnPartition(engine::ExecContext& ctx) {
-  PubSub::PublishWhenCommitted(&ctx, {ctx.command.name == "spublish", ctx.args[1], ctx.args[2]});
+  PubSub::PublishWhenCommitted(&ctx, {ctx.command.is_sharded(), ctx.args[1], ctx.args[2]});
   ctx.reply.Ok();  // the client gets what ReplyReceivers answers
+}
+
+void PublishInScript(script::SessionCall& call) {
+  call.script.Publish(call.command.is_sharded(), call.args, call.reply);
 }
 
 void ReplyReceivers(SessionContext& ctx, bool sharded) {
@@ -232,44 +238,56 @@ constexpr std::string_view kPubsubHelp[] = {
     "    As NUMSUB, for shard channels.",
 };
 
+// For clients of the HTTP port.
+constexpr std::string_view kUseEvents = "POST to /subscribe/<channel> or /psubscribe/<pattern>";
+constexpr std::string_view kEndTheRequest = "end the request that has subscribed";
+
 constexpr Row kPubsubRows[] = {
     Row("subscribe", Subscribe, -2, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "channel [channel ...]", "Has the messages of channels sent to this connection",
         "O(N) for N channels")
         .Traits(kRunsWhileSubscribed)
-        .Channels(ChannelUse::kSubscribes),
+        .Channels(ChannelUse::kSubscribes)
+        .NotOverHttp(kUseEvents),
     Row("psubscribe", Psubscribe, -2, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "pattern [pattern ...]", "Subscribes to all channels whose names fit patterns",
         "O(N) for N patterns")
         .Traits(kRunsWhileSubscribed)
-        .Channels(ChannelUse::kPatterns),
+        .Channels(ChannelUse::kPatterns)
+        .NotOverHttp(kUseEvents),
     Row("ssubscribe", Ssubscribe, -2, kPubsub | kNoscript | kLoading | kStale,
         KeysFrom(1, -1, 1, kKeyNotKey), "7.0.0", "shardchannel [shardchannel ...]",
         "Has the messages of shard channels sent to this connection", "O(N) for N channels")
         .Traits(kRunsWhileSubscribed)
-        .Channels(ChannelUse::kSubscribes),
+        .Channels(ChannelUse::kSubscribes)
+        .NotOverHttp(kUseRedisPort),
     Row("unsubscribe", Unsubscribe, -1, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "[channel [channel ...]]", "Cancels subscriptions to the named channels, or to all",
         "O(N) for N channels")
-        .Traits(kRunsWhileSubscribed),
+        .Traits(kRunsWhileSubscribed)
+        .NotOverHttp(kEndTheRequest),
     Row("punsubscribe", Punsubscribe, -1, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "[pattern [pattern ...]]", "Cancels subscriptions to the named patterns, or to all",
         "O(N) for N patterns")
-        .Traits(kRunsWhileSubscribed),
+        .Traits(kRunsWhileSubscribed)
+        .NotOverHttp(kEndTheRequest),
     Row("sunsubscribe", Sunsubscribe, -1, kPubsub | kNoscript | kLoading | kStale,
         KeysFrom(1, -1, 1, kKeyNotKey), "7.0.0", "[shardchannel [shardchannel ...]]",
         "Cancels subscriptions to the named shard channels, or to all", "O(N) for N channels")
-        .Traits(kRunsWhileSubscribed),
+        .Traits(kRunsWhileSubscribed)
+        .NotOverHttp(kUseRedisPort),
     Row("publish", Publish, 3, kPubsub | kLoading | kStale | kFast | kMayReplicate, "2.0.0",
         "channel message", "Sends a message to a channel's subscribers at all nodes",
         "O(N + M) for N subscribers and M patterns")
         .OnPartition(PublishOnPartition)
-        .Channels(ChannelUse::kPublishes),
+        .Channels(ChannelUse::kPublishes)
+        .InScript(PublishInScript),
     Row("spublish", Spublish, 3, kPubsub | kLoading | kStale | kFast | kMayReplicate,
         KeyAt(1, kKeyNotKey), "7.0.0", "shardchannel message", "Does PUBLISH for shard channels",
         "O(N) for N subscribers")
         .OnPartition(PublishOnPartition)
-        .Channels(ChannelUse::kPublishes),
+        .Channels(ChannelUse::kPublishes)
+        .InScript(PublishInScript),
     Container("pubsub", "2.8.0", "Shows who subscribes to what", kPubsubHelp),
     HelpRow("pubsub|help", "6.2.0").Acl(0),
     Row("pubsub|channels", PubsubChannels, -2, kPubsub | kLoading | kStale, "2.8.0", "[pattern]",

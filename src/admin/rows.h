@@ -6,9 +6,14 @@
 // types/rows.h.
 #pragma once
 
+#include <string_view>
+
 #include "request/row.h"
 
 namespace holdfast::commands {
+
+// For Row::NotOverHttp, where the HTTP port has nothing like the command.
+inline constexpr std::string_view kUseRedisPort = "a program on the Redis port can run it";
 
 Rows AclRows();             // acl.cc
 Rows BackupRows();          // backup.cc

@@ -152,20 +152,24 @@ constexpr Row kScriptingRows[] = {
         "script numkeys [key [key ...]] [arg [arg ...]]", "Runs Lua code as one transaction",
         "That of the script")
         .Forward(ForwardEval)
-        .Writes(EvalWrites),
+        .Writes(EvalWrites)
+        .Script(ScriptSource::kBody),
     Row("eval_ro", EvalRo, -3, kEvalRoFlags, CountedKeys(2, 1, kAnyRead), "7.0.0",
         "script numkeys [key [key ...]] [arg [arg ...]]", "Runs Lua code that may not write",
         "That of the script")
-        .Forward(ForwardEval),
+        .Forward(ForwardEval)
+        .Script(ScriptSource::kBody),
     Row("evalsha", Evalsha, -3, kEvalFlags, CountedKeys(2, 1, kAnyUse), "2.6.0",
         "sha1 numkeys [key [key ...]] [arg [arg ...]]",
         "Does EVAL with a cached script, named by its SHA-1", "That of the script")
         .Forward(ForwardEvalsha)
-        .Writes(EvalshaWrites),
+        .Writes(EvalshaWrites)
+        .Script(ScriptSource::kSha1),
     Row("evalsha_ro", EvalshaRo, -3, kEvalRoFlags, CountedKeys(2, 1, kAnyRead), "7.0.0",
         "sha1 numkeys [key [key ...]] [arg [arg ...]]",
         "Does EVAL_RO with a cached script, named by its SHA-1", "That of the script")
-        .Forward(ForwardEvalsha),
+        .Forward(ForwardEvalsha)
+        .Script(ScriptSource::kSha1),
     Container("script", "2.6.0", "Manages cached and running scripts", kScriptHelp),
     HelpRow("script|help", "5.0.0"),
     Row("script|kill", ScriptKill, 2, kNoscript | kAllowBusy, "2.6.0", "",
@@ -173,7 +177,8 @@ constexpr Row kScriptingRows[] = {
         .RunsOn(Route::kEveryPartition, Merge::kAnyOk)
         .Tips("request_policy:all_shards response_policy:one_succeeded"),
     Row("script|debug", ScriptDebug, 3, kNoscript, "3.2.0", "<YES | SYNC | NO>",
-        "Accepts only NO, since Holdfast has no debugger", "O(1)"),
+        "Accepts only NO, since Holdfast has no debugger", "O(1)")
+        .Traits(kDebugs),
     Row("script|exists", ScriptExists, -3, kNoscript, "2.6.0", "sha1 [sha1 ...]",
         "Says for each SHA-1 whether this node has its script", "O(N) for N scripts")
         .Tips("request_policy:all_shards response_policy:agg_logical_and"),
@@ -194,10 +199,12 @@ constexpr Row kFcallRows[] = {
     Row("fcall", Fcall, -3, kFcallFlags, CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyUpdate),
         "7.0.0", "function numkeys [key [key ...]] [arg [arg ...]]",
         "Runs a function of a library as one transaction", "That of the function")
-        .Writes(FcallWrites),
+        .Writes(FcallWrites)
+        .Script(ScriptSource::kFunction),
     Row("fcall_ro", FcallRo, -3, kFcallRoFlags, CountedKeys(2, 1, kKeyRo | kKeyAccess), "7.0.0",
         "function numkeys [key [key ...]] [arg [arg ...]]",
-        "Runs a function that has the flag no-writes", "That of the function"),
+        "Runs a function that has the flag no-writes", "That of the function")
+        .Script(ScriptSource::kFunction),
     Row("function|kill", FunctionKill, 2, kNoscript | kAllowBusy, "7.0.0", "",
         "Stops a running function that hasn't written yet", "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kAnyOk)

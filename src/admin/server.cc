@@ -7,18 +7,23 @@
 #include "admin/save.h"
 #include "admin/services.h"
 #include "base/numbers.h"
+#include "script/call.h"
+#include "script/session_call.h"
 
 namespace holdfast::commands {
 namespace {
 
 using engine::SessionContext;
 
-void Time(SessionContext& ctx) {
-  const int64_t now_us = ctx.core.clock().WallUs();
-  ctx.reply.Array(2);
-  ctx.reply.BulkInteger(now_us / 1'000'000);
-  ctx.reply.BulkInteger(now_us % 1'000'000);
+void WriteTime(int64_t now_us, resp::Writer& reply) {
+  reply.Array(2);
+  reply.BulkInteger(now_us / 1'000'000);
+  reply.BulkInteger(now_us % 1'000'000);
 }
+
+void Time(SessionContext& ctx) { WriteTime(ctx.core.clock().WallUs(), ctx.reply); }
+
+void TimeInScript(script::SessionCall& call) { WriteTime(call.script.TimeUs(), call.reply); }
 
 void ModuleList(SessionContext& ctx) { WriteModules(ctx.reply); }
 
@@ -78,7 +83,8 @@ constexpr std::string_view kModuleHelp[] = {
 constexpr Row kServerRows[] = {
     Row("time", Time, 1, kLoading | kStale | kFast, "2.6.0", "",
         "Reads this node's clock, in Unix seconds and microseconds", "O(1)")
-        .Tips("nondeterministic_output"),
+        .Tips("nondeterministic_output")
+        .InScript(TimeInScript),
     Container("module", "4.0.0", "Describes the built-in modules", kModuleHelp),
     HelpRow("module|help", "5.0.0"),
     Row("module|list", ModuleList, 2, kAdmin | kNoscript, "4.0.0", "", "Lists the built-in modules",

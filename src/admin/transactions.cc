@@ -73,16 +73,21 @@ void Unwatch(SessionContext& ctx) {
   ctx.reply.Ok();
 }
 
+constexpr std::string_view kUseMultiExec = "send all commands of a transaction to /multi-exec";
+
 constexpr Row kTransactionRows[] = {
     Row("multi", Multi, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "1.2.0", "",
         "Begins to queue commands for EXEC", "O(1)")
-        .Traits(kRunsInsideMulti | kBeginsMulti),
+        .Traits(kRunsInsideMulti | kBeginsMulti)
+        .NotOverHttp(kUseMultiExec),
     Row("discard", Discard, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.0.0", "",
         "Drops the queued commands, and leaves MULTI", "O(N) for N commands")
-        .Traits(kRunsInsideMulti),
+        .Traits(kRunsInsideMulti)
+        .NotOverHttp(kUseMultiExec),
     Row("exec", Exec, 1, kNoscript | kLoading | kStale | kSkipSlowlog, "1.2.0", "",
         "Runs the queued commands as one transaction", "That of the commands")
-        .Traits(kRunsInsideMulti | kRunsQueued),
+        .Traits(kRunsInsideMulti | kRunsQueued)
+        .NotOverHttp(kUseMultiExec),
     Row("once", Once, -2, kNoscript | kMovableKeys | kPrefix, "0.2.0",
         "id [PX milliseconds] [command [arg [arg ...]]]",
         "Runs a command or transaction once: the same id gets the same reply, and changes nothing",
@@ -90,9 +95,11 @@ constexpr Row kTransactionRows[] = {
     Row("watch", Watch, -2, kNoscript | kLoading | kStale | kFast | kAllowBusy,
         KeysFrom(1, -1, 1, kKeyRo), "2.2.0", "key [key ...]",
         "Makes the next EXEC do nothing if one of these keys changes", "O(N) for N keys")
-        .Traits(kRunsInsideMulti | kWatchesKeys),
+        .Traits(kRunsInsideMulti | kWatchesKeys)
+        .NotOverHttp("compare what was read, by IFREV, CAS, CASREV or SET … IFEQ"),
     Row("unwatch", Unwatch, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.2.0", "",
-        "Cancels every WATCH of this connection", "O(N) for N keys"),
+        "Cancels every WATCH of this connection", "O(N) for N keys")
+        .NotOverHttp("nothing is watched"),
 };
 
 }  // namespace

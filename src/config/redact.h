@@ -12,12 +12,15 @@ namespace holdfast::engine {
 
 inline constexpr std::string_view kRedacted = "(redacted)";
 
-// Whether args[i] is a password, or the user name with it.
+// Whether args[i] is a password, or the user name with it. The command's row says.
 [[nodiscard]] bool IsSecret(const Command& command, Args args, size_t i);
 
-// Whether args[i] of ACL SETUSER or DELUSER has the form of a password or its hash. One is in the
-// place of the name if that was forgotten.
-[[nodiscard]] bool IsPasswordRule(Args args, size_t i);
+// For Row::Secrets: all that follows the command's name.
+[[nodiscard]] bool IsAnyArgument(const Command& command, Args args, size_t i);
+
+// For Row::Secrets of a subcommand that takes "name value [name value …]". An option that isn't
+// known may be a secret one with a slip in its name, or one of Redis's.
+[[nodiscard]] bool IsValueOfSecretOption(const Command& command, Args args, size_t i);
 
 // The arguments as logs show them, secrets apart: cut as Redis's slow log does, to 32 arguments of
 // 128 bytes each.

@@ -92,7 +92,9 @@ void ApplyLeases(engine::ExecContext& ctx) {
 constexpr commands::Row kLeaseRows[] = {
     EtcdRow("etcd|grant", engine::kWrite | engine::kDenyOom, ApplyGrant, "Runs etcd's LeaseGrant"),
     EtcdRow("etcd|revoke", engine::kWrite, ApplyRevoke, "Runs etcd's LeaseRevoke"),
-    EtcdRow("etcd|keepalive", engine::kWrite, ApplyKeepAlive, "Runs etcd's LeaseKeepAlive"),
+    EtcdRow("etcd|keepalive", engine::kWrite, ApplyKeepAlive, "Runs etcd's LeaseKeepAlive")
+        .Traits(engine::kKeepsLeases)
+        .SafeToRepeat(engine::AlwaysSafe),
     EtcdRow("etcd|timetolive", engine::kReadonly, ApplyTimeToLive, "Runs etcd's LeaseTimeToLive"),
     EtcdRow("etcd|leases", engine::kReadonly, ApplyLeases, "Runs etcd's LeaseLeases"),
 };

@@ -34,7 +34,7 @@ bool Allows(const Call& call, std::string_view command, const data::NameRange* n
                                            : selector.AllowsPrefix(CommonPrefix(*names), access);
   };
   if (std::ranges::any_of(call.user()->selectors(), allows)) return true;
-  if (names == nullptr) return row->parent == "session" && !RolesOf(*call.user()).empty();
+  if (names == nullptr) return row->has(engine::kAboutSession) && !RolesOf(*call.user()).empty();
   return RolesAllow(call.core().access().users(), *call.user(), call.prefix(), *names, access);
 }
 

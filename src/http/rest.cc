@@ -5,7 +5,6 @@
 #include <poll.h>
 
 #include <algorithm>
-#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -34,38 +33,6 @@ constexpr int64_t kEventIdleMs = 15'000;
 // So many requests and answers of the largest size may be held at once.
 constexpr size_t kLargeAnswers = 4;
 
-// Commands that HTTP can't have, and what to do instead.
-struct Refused {
-  std::string_view name;
-  std::string_view instead;
-};
-constexpr std::string_view kToTransactions = "send all commands of a transaction to /multi-exec";
-constexpr std::string_view kToEvents = "POST to /subscribe/<channel> or /psubscribe/<pattern>";
-constexpr std::string_view kToPort = "a program on the Redis port can run it";
-constexpr Refused kRefused[] = {
-    {"multi", kToTransactions},
-    {"exec", kToTransactions},
-    {"discard", kToTransactions},
-    {"watch", "compare what was read, by IFREV, CAS, CASREV or SET … IFEQ"},
-    {"unwatch", "nothing is watched"},
-    {"subscribe", kToEvents},
-    {"psubscribe", kToEvents},
-    {"ssubscribe", kToPort},
-    {"unsubscribe", "end the request that has subscribed"},
-    {"punsubscribe", "end the request that has subscribed"},
-    {"sunsubscribe", kToPort},
-    {"feed", "GET /changes/<prefix>?after=<revision>, or send CHANGES with BLOCK"},
-    {"auth", "the token says who asks"},
-    {"hello", "the token says who asks"},
-    {"client|reply", "each command has an answer"},
-    {"reset", "requests leave nothing behind"},
-    {"quit", "requests leave nothing behind"},
-    {"monitor", kToPort},
-    {"sync", kToPort},
-    {"psync", kToPort},
-    {"replconf", kToPort},
-};
-
 // The client of the connection that this thread serves.
 thread_local std::unique_ptr<Link> thread_link;
 
@@ -76,12 +43,6 @@ std::string HostOf(std::string_view text) {
   }
   if (text.starts_with('[')) return std::string(text.substr(1, text.find(']') - 1));
   return absl::AsciiStrToLower(std::string(text.substr(0, text.find(':'))));
-}
-
-std::string NameOf(const std::vector<std::string>& command) {
-  std::string name = absl::AsciiStrToLower(command[0]);
-  if (name == "client" && command.size() > 1) name += "|" + absl::AsciiStrToLower(command[1]);
-  return name;
 }
 
 // "/set/key/value?EX=100": the words of a command, with the body behind those of the path.
@@ -124,14 +85,22 @@ Result<ChangesWish> WishIn(const Request& request) {
   return wish;
 }
 
-std::string WhyRefused(const Commands& commands) {
+// What to do instead of a command that needs a connection; empty: it may run.
+std::string_view AdviceFor(const engine::CommandTable& table,
+                           const std::vector<std::string>& command) {
+  const engine::Command* const row = table.Find(command[0]);
+  if (row == nullptr) return {};
+  if (!row->instead_over_http.empty() || command.size() < 2) return row->instead_over_http;
+  const engine::Command* const subcommand = table.FindSubcommand(*row, command[1]);
+  return subcommand == nullptr ? std::string_view() : subcommand->instead_over_http;
+}
+
+std::string WhyRefused(const engine::CommandTable& table, const Commands& commands) {
   for (const std::vector<std::string>& command : commands) {
-    const std::string name = NameOf(command);
-    const auto* refused = std::find_if(std::begin(kRefused), std::end(kRefused),
-                                       [&name](const Refused& one) { return one.name == name; });
-    if (refused == std::end(kRefused)) continue;
+    const std::string_view instead = AdviceFor(table, command);
+    if (instead.empty()) continue;
     return "ERR " + absl::AsciiStrToUpper(command[0]) +
-           " needs a connection, which HTTP requests don't keep: " + std::string(refused->instead);
+           " needs a connection, which HTTP requests don't keep: " + std::string(instead);
   }
   return {};
 }
@@ -140,9 +109,8 @@ std::string WhyRefused(const Commands& commands) {
 bool LeavesSomething(const engine::CommandTable& table, const Commands& commands) {
   return std::any_of(commands.begin(), commands.end(), [&table](const auto& command) {
     const engine::Command* const row = table.Find(command[0]);
-    return row != nullptr && (row->name == "client" || row->name == "himport" ||
-                              ((row->acl & engine::kAclConnection) != 0 && row->name != "ping" &&
-                               row->name != "echo"));
+    if (row == nullptr || row->has(engine::kOnlyEchoes)) return false;
+    return row->has(engine::kChangesConnection) || (row->acl & engine::kAclConnection) != 0;
   });
 }
 
@@ -182,6 +150,11 @@ Rest::Rest(Connect connect, RestOptions options)
       budget_(kLargeAnswers * options_.max_body_bytes),
       // Each has a thread: the other half is left for commands and health checks.
       change_limits_(engine::HttpConnections() / 2, options_.timeout_ms, options_.max_body_bytes) {}
+
+void Rest::Open(const engine::Engine* engine) {
+  table_ = &engine->commands();
+  engine_ = engine;
+}
 
 bool Rest::TakesCommands(std::string_view path) {
   return path == "/" || path == "/pipeline" || path == "/multi-exec";
@@ -284,7 +257,7 @@ void Rest::Answer(const Request& request, std::string_view body, Stream* stream,
     return AnswerError(status, "ERR " + read.status().message(), response);
   }
   Commands commands = std::move(read).value();
-  if (const std::string why = WhyRefused(commands); !why.empty())
+  if (const std::string why = WhyRefused(*table_, commands); !why.empty())
     return AnswerError(400, why, response);
   const engine::Engine* const engine = engine_;
   if (engine == nullptr) return AnswerError(503, "LOADING the node is ending", response);

@@ -29,8 +29,9 @@
 #include "http/stream.h"
 
 namespace holdfast::engine {
+class CommandTable;
 class Engine;
-}
+}  // namespace holdfast::engine
 
 namespace holdfast::http {
 
@@ -47,7 +48,7 @@ class Rest {
   Rest(Connect connect, RestOptions options);
 
   // The node serves clients from now on.
-  void Open(const engine::Engine* engine) { engine_ = engine; }
+  void Open(const engine::Engine* engine);
   // It is about to end: nobody is let in any more.
   void Close() { engine_ = nullptr; }
 
@@ -85,6 +86,8 @@ class Rest {
   mutable Budget budget_;
   mutable ChangeStreamLimits change_limits_;
   std::atomic<const engine::Engine*> engine_{nullptr};  // null: nobody is let in
+  // Set by Open. It stays after Close, for the requests that were let in before.
+  std::atomic<const engine::CommandTable*> table_{nullptr};
 };
 
 }  // namespace holdfast::http

@@ -207,8 +207,7 @@ Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch
     if (key.object == nullptr && partition_->leadership().leads())
       Notify(key, kKeyMissEvents, "keymiss");
   }
-  // TOUCH is an access for clients with CLIENT NO-TOUCH, too: it has no other purpose.
-  if (touch && key.object != nullptr && (!caller.no_touch || command.name == "touch")) {
+  if (touch && key.object != nullptr && (!caller.no_touch || command.has(kAlwaysTouches))) {
     partition_->NoteUse(key.db, key.object, /*is_new=*/false, begin_ns_);
   }
   return key;

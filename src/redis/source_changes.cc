@@ -205,14 +205,14 @@ class Replay {
   // What is about connections means nothing here. A transaction is one anyway: its commands come in
   // one request. Libraries were loaded before (source_follower.h).
   std::string RunSession(const Command& command, Args args) {
-    if (command.name == "select") {
+    if (command.selects()) {
       int64_t db;
       if (!ParseInt64(args[1], &db) || !core_.WhyNoDatabase(db).empty()) {
         return NoSuchDatabase(core_, args[1]);
       }
       db_ = static_cast<uint32_t>(db);
-    } else if (command.name == "publish" || command.name == "spublish") {
-      engine::PubSub::PublishWhenCommitted(&ctx_, {command.name == "spublish", args[1], args[2]});
+    } else if (command.publishes()) {
+      engine::PubSub::PublishWhenCommitted(&ctx_, {command.is_sharded(), args[1], args[2]});
     }
     return {};
   }

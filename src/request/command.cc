@@ -67,26 +67,11 @@ size_t BehindStreams(const Command& command, Args args) {
   return 0;
 }
 
-// What SET and BITFIELD do to their key depends on their options.
+// What a request does to the keys of a specification, which may depend on its options.
 uint32_t SettledFlags(const Command& command, Args args, uint32_t flags) {
   if ((flags & kKeyVariable) == 0) return flags;
-  // As in Redis any argument counts that looks like such an option.
-  const auto has_behind = [args](size_t first, std::initializer_list<std::string_view> options) {
-    for (size_t i = first; i < args.size(); ++i) {
-      for (const std::string_view option : options) {
-        if (EqualsIgnoreCase(args[i], option)) return true;
-      }
-    }
-    return false;
-  };
-  constexpr uint32_t kReadAndWrite = kKeyRw | kKeyAccess | kKeyUpdate;
-  if (command.name == "set") {
-    // A condition on the value tells the client something of it, too.
-    const bool reads = has_behind(3, {"GET", "IFEQ", "IFNE", "IFDEQ", "IFDNE"});
-    return reads ? kReadAndWrite : kKeyOw | kKeyUpdate;
-  }
-  CHECK(command.name == "bitfield");
-  return has_behind(2, {"SET", "INCRBY"}) ? kReadAndWrite : kKeyRo | kKeyAccess;
+  CHECK(command.key_flags != nullptr);
+  return command.key_flags(args);
 }
 
 bool AppendKeys(const Command& command, const KeySpec& spec, Args args,
@@ -154,8 +139,7 @@ bool UsesOtherKeys(const Command& command, Args args) {
 }
 
 bool ReadsIndex(const Command& command, Args args) {
-  return command.searches() ||
-         (command.name == "ft.dropindex" && args.size() >= 3 && EqualsIgnoreCase(args[2], "DD"));
+  return command.searches() || (command.reads_index != nullptr && command.reads_index(args));
 }
 
 std::string FullName(const Command& command) {
@@ -166,29 +150,17 @@ std::string FullName(const Command& command) {
 }
 
 int64_t SafeToRepeatMs(const Command& command, Args args) {
-  if (command.parent == "etcd" && command.name == "keepalive") return kAlwaysSafeMs;
-  if ((command.acl & kAclLock) == 0) return 0;
-  constexpr size_t kWithOption = 5;  // EXTEND … OWNER owner, UNLOCK … TOKEN token
-  if (command.name == "extend" || command.name == "unlock") {
-    return args.size() == kWithOption ? kAlwaysSafeMs : 0;
-  }
-  if (command.name == "keep") return kAlwaysSafeMs;
-  size_t lease = 3;  // LOCK name owner ms, SESSION OPEN id ms
-  if (command.name == "lockm") {
-    int64_t names;
-    if (!ParseInt64(args[1], &names) || names < 1 || names > 1 << 20) return 0;
-    lease += static_cast<size_t>(names);
-  } else if (command.name != "lock" && command.name != "open") {
-    return 0;
-  }
+  return command.safe_to_repeat_ms == nullptr ? 0 : command.safe_to_repeat_ms(args);
+}
+
+int64_t LeaseMsAt(Args args, size_t i) {
   int64_t ms;
-  if (lease >= args.size() || !ParseInt64(args[lease], &ms)) return 0;
+  if (i >= args.size() || !ParseInt64(args[i], &ms)) return 0;
   return std::clamp<int64_t>(ms, 0, kAlwaysSafeMs);
 }
 
 bool MayComeFromFirst(const Command& command, std::string_view reply) {
-  if ((command.acl & kAclLock) == 0 || reply != ":0\r\n") return false;
-  return command.name == "unlock" || command.name == "open";
+  return command.has(kZeroWhenRepeated) && reply == ":0\r\n";
 }
 
 bool FindKeys(const Command& command, Args args, std::vector<int>* positions) {

@@ -342,6 +342,10 @@ struct Request {
 // the lease lasts; later it would take the lock a second time. (Any request may with ONCE.)
 int64_t SafeToRepeatMs(const Command& command, Args args);
 inline constexpr int64_t kAlwaysSafeMs = int64_t{1} << 60;
+// For Row::SafeToRepeat: a request that may always be sent again, and the lease that args[i] gives
+// (0 if that is missing or no number).
+constexpr int64_t AlwaysSafe(Args) { return kAlwaysSafeMs; }
+int64_t LeaseMsAt(Args args, size_t i);
 
 // Whether the answer to such a write, sent again, may come from the first one having been done: an
 // UNLOCK that answers 0 may have given the lock back itself, and a SESSION OPEN have opened it.

@@ -49,7 +49,7 @@ uint64_t EndsUsedBy(const Command& command, Args args) {
                                    kAclSequence | ~(kAclFirstModule - 1);
   if (command.ends != nullptr) return command.ends(args);
   // A script's commands ask for themselves.
-  if (RunsScript(command) || command.parent == "object" || command.parent == "memory") return 0;
+  if (RunsScript(command) || command.has(kDescribesKey)) return 0;
   if ((command.acl & kAclList) == 0) return (command.acl & kOtherTypes) != 0 ? 0 : data::kAllItems;
   if (command.elements == ElementUse::kAny) return data::kAllItems;
   return command.elements == ElementUse::kNone ? 0 : EndsTakenBy(command, args);

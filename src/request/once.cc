@@ -19,10 +19,10 @@ void AddTo(uint64_t* digest, const Request& request) {
   const Command& command = *request.command;
   const Args args = request.args;
   size_t next = 1;
-  if (command.name.starts_with("eval")) {
+  const bool by_sha = command.script == ScriptSource::kSha1;
+  if (by_sha || command.script == ScriptSource::kBody) {
     // A library that sends EVALSHA sends EVAL instead when a node doesn't know the script.
-    const bool by_sha = command.name.starts_with("evalsha");
-    AddTo(digest, command.name.ends_with("_ro") ? "eval_ro" : "eval", args.size());
+    AddTo(digest, command.has(kReadonly) ? "eval_ro" : "eval", args.size());
     AddTo(digest, by_sha ? ToLower(args[1]) : Sha1Hex(args[1]));
     next = 2;
   } else {

@@ -64,6 +64,9 @@ constexpr engine::KeySpec SortStoreKey(int first, uint32_t flags) {
   return {engine::KeySpec::Kind::kSortStore, first, 0, 1, flags, "STORE"};
 }
 
+// For Row::Databases: each argument names a database.
+constexpr bool EachNamesDatabase(engine::Args, size_t) { return true; }
+
 // The constructors take what every command has; chained setters add what is rare.
 class Row {
   // Comes first, since clang 14 evaluates no member template that is defined after its use.

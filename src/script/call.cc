@@ -1,8 +1,6 @@
 #include "script/call.h"
 
-#include "base/numbers.h"
 #include "dispatch/dispatcher.h"
-#include "dispatch/session_context.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
@@ -91,7 +89,7 @@ bool ScriptCalls::IsHere(const Command& command, Args args) {
 }
 
 std::string_view ScriptCalls::Judge(const Command& command, Args args) {
-  const bool debugs = command.name == "debug" && scripting_.allow_debug.load();
+  const bool debugs = command.has(engine::kDebugs) && scripting_.allow_debug.load();
   if ((command.has(engine::kNoscript) && !debugs) || command.route == Route::kMeta ||
       command.route == Route::kPartition) {
     return kNotAllowed;
@@ -186,67 +184,23 @@ void ScriptCalls::Publish(bool sharded, Args args, resp::Writer& writer) {
 
 std::string_view ScriptCalls::RunSession(const Command& command, Args args, int protocol,
                                          std::string* reply) {
+  if (command.in_script == nullptr) {
+    if (command.has(engine::kNoscript)) return Refuse(&command, kNotAllowed);  // see kDebugs
+    return RunForScript(context_, command, args, db_, protocol, reply);
+  }
   const size_t begin = reply->size();
   resp::Writer writer(reply, protocol);
-  const bool is_plain = command.parent.empty();
-  if (is_plain && command.name == "select") {
-    int64_t db;
-    if (!ParseInt64(args[1], &db)) {
-      writer.Error("ERR value is not an integer or out of range");
-    } else if (db < INT32_MIN || db > INT32_MAX) {
-      writer.Error("ERR value is out of range, value must between -2147483648 and 2147483647");
-    } else if (const auto why = context_.partition().host()->WhyNoDatabase(db); !why.empty()) {
-      writer.Error(why);
-    } else {
-      db_ = static_cast<uint32_t>(db);
-      writer.Ok();
-    }
-  } else if (is_plain && command.name == "ping") {
-    if (args.size() > 2) {
-      writer.Error("ERR wrong number of arguments for 'ping' command");
-    } else if (args.size() == 2) {
-      writer.Bulk(args[1]);
-    } else {
-      writer.Simple("PONG");
-    }
-  } else if (command.name == "publish" || command.name == "spublish") {
-    Publish(command.name == "spublish", args, writer);
-  } else if (command.name == "wait" || command.name == "waitaof") {
-    ReplyCopiesToScript(context_, command, args, writer);
-  } else if (command.name == "echo") {
-    writer.Bulk(args[1]);
-  } else if (command.name == "time") {
-    if (time_us_ == 0) time_us_ = context_.partition().host()->clock().WallUs();
-    writer.Array(2);
-    writer.BulkInteger(time_us_ / 1'000'000);
-    writer.BulkInteger(time_us_ % 1'000'000);
-  } else if (command.name != "debug") {
-    return RunForScript(context_, command, args, db_, protocol, reply);
-  } else if (!RunDebug(command, args, writer)) {
-    return Refuse(&command, kNotAllowed);
-  }
+  SessionCall call{*this, context_, command, args, writer};
+  command.in_script(call);
+  if (call.is_refused) return Refuse(&command, kNotAllowed);
   context_.partition().host()->CommandDone({&command, args, db_}, context_.caller, 0,
                                            std::string_view(*reply).substr(begin));
   return {};
 }
 
-bool ScriptCalls::RunDebug(const Command& command, Args args, resp::Writer& writer) {
-  engine::Core* core = &context_.partition().host()->core()->at_work();
-  if (args.size() == 3 && EqualsIgnoreCase(args[1], "protocol")) {
-    engine::SessionContext session(scripting_.ClientOf(*core), command, args, &writer);
-    command.session(session);
-    return true;
-  }
-  double seconds;
-  if (args.size() != 3 || !EqualsIgnoreCase(args[1], "sleep") || !ParseDouble(args[2], &seconds) ||
-      !(seconds >= 0 && seconds <= 60)) {
-    return false;
-  }
-  const int64_t until_ms = core->clock().MonotonicMs() + static_cast<int64_t>(seconds * 1000);
-  while (core->clock().MonotonicMs() <= until_ms && context_.partition().runs().Await().empty()) {
-  }
-  writer.Ok();
-  return true;
+int64_t ScriptCalls::TimeUs() {
+  if (time_us_ == 0) time_us_ = context_.partition().host()->clock().WallUs();
+  return time_us_;
 }
 
 std::string_view ScriptCalls::Interrupt() { return context_.partition().runs().ScriptPoint(); }

@@ -29,6 +29,13 @@ class ScriptCalls final : public ScriptHost {
   bool Permits(engine::Args args) override;
   std::string_view Interrupt() override;
 
+  // ---- For the rows' `in_script` handlers
+  void Select(uint32_t db) { db_ = db; }
+  // The time of day, which stands still from the first call on.
+  int64_t TimeUs();
+  // PUBLISH and SPUBLISH: sent when the script's effects are committed.
+  void Publish(bool sharded, engine::Args args, resp::Writer& writer);
+
  private:
   // The row of a request, a subcommand's where there is one; nullptr when there is none.
   const engine::Command* Find(engine::Args args) const;
@@ -42,19 +49,15 @@ class ScriptCalls final : public ScriptHost {
   std::string_view RunSession(const engine::Command& command, engine::Args args, int protocol,
                               std::string* reply);
 
-  // The parts of DEBUG that tests want scripts to call; false: none of them.
-  bool RunDebug(const engine::Command& command, engine::Args args, resp::Writer& writer);
   // Shows the command to clients in MONITOR.
   void Monitor(const engine::Command& command, engine::Args args);
-  // PUBLISH and SPUBLISH: sent when the script's effects are committed.
-  void Publish(bool sharded, engine::Args args, resp::Writer& writer);
 
   Scripting& scripting_;
   engine::ExecContext& context_;
   const uint32_t flags_;
   const bool read_only_;
   uint32_t db_;          // SELECT inside of a script is the script's own
-  int64_t time_us_ = 0;  // for TIME, which stands still in a script; 0: not asked yet
+  int64_t time_us_ = 0;  // see TimeUs; 0: not asked yet
   bool wrote_ = false;
   size_t published_bytes_ = 0;
   bool out_of_memory_ = false;  // as of the script's beginning

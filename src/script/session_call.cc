@@ -80,9 +80,9 @@ std::string_view RunForScript(engine::ExecContext& context, const engine::Comman
   return {};
 }
 
-void ReplyCopiesToScript(engine::ExecContext& context, const engine::Command& command,
-                         engine::Args args, resp::Writer& writer) {
-  const bool of_log = command.name == "waitaof";
+void ReplyCopiesToScript(SessionCall& call, bool of_log) {
+  const engine::Args args = call.args;
+  resp::Writer& writer = call.reply;
   const size_t last = args.size() - 1;
   int64_t numbers[2] = {};
   for (size_t i = 1; i < last; ++i) {
@@ -97,9 +97,9 @@ void ReplyCopiesToScript(engine::ExecContext& context, const engine::Command& co
     return writer.Error("ERR timeout is not an integer or out of range");
   }
   if (timeout_ms < 0) return writer.Error("ERR timeout is negative");
-  const auto copies = static_cast<int64_t>(CopiesAtReply(context));
+  const auto copies = static_cast<int64_t>(CopiesAtReply(call.context));
   if (!of_log) return writer.Integer(copies);
-  const bool on_disk = context.config().durability == engine::Durability::kFsync;
+  const bool on_disk = call.context.config().durability == engine::Durability::kFsync;
   writer.Array(2);
   writer.Integer(on_disk ? 1 : 0);
   writer.Integer(on_disk ? copies : 0);

@@ -371,8 +371,9 @@ bool Session::MustWaitForShare(engine::Args args) {
   if (command != nullptr && !command->subcommands.empty() && args.size() > 1) {
     command = table.FindSubcommand(*command, args[1]);
   }
-  const bool is_free = command != nullptr && (command->has(engine::kNoAuth) ||
-                                              (commands == 0 && command->name == "ping"));
+  const bool is_free =
+      command != nullptr &&
+      (command->has(engine::kNoAuth) || (commands == 0 && command->has(engine::kChecksHealth)));
   if (is_free || list_->throttle().MayRun(this)) return false;
   throttled_ = true;
   connection_.PauseReading();
@@ -478,7 +479,7 @@ void Session::Flush() {
 // After QUIT a client may read as late as in Redis, within the limits of any client.
 bool Session::MayReadToEnd() const {
   return connection_.pending_bytes() > 0 && last_command != nullptr &&
-         last_command->name == "quit" && !dismissed && !shuts_down_;
+         last_command->has(engine::kEndsConnection) && !dismissed && !shuts_down_;
 }
 
 void Session::NoteMemory() {

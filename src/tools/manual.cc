@@ -168,7 +168,7 @@ void AddCommand(const Command& command, std::string_view group, Page* page) {
   if (command.has(engine::kInternal)) return;
   for (const Command& subcommand : command.subcommands) AddCommand(subcommand, group, page);
   const bool runs = command.data != nullptr || command.session != nullptr;
-  if (command.group != group || !runs || command.name == "help") return;
+  if (command.group != group || !runs || command.has(engine::kShowsHelp)) return;
   std::string name = ToUpper(engine::FullName(command));
   std::replace(name.begin(), name.end(), '|', ' ');
   std::string text(command.summary);

@@ -56,6 +56,16 @@ Parsed Refuse(ExecContext& ctx, std::string_view error) {
 
 }  // namespace
 
+bool MayHaveOption(engine::Args args, size_t first,
+                   std::initializer_list<std::string_view> options) {
+  for (size_t i = first; i < args.size(); ++i) {
+    for (const std::string_view option : options) {
+      if (EqualsIgnoreCase(args[i], option)) return true;
+    }
+  }
+  return false;
+}
+
 Parsed TakeExpiry(ExecContext& ctx, ExpiryOption::Kind extra, size_t* i, ExpiryOption* option) {
   using Kind = ExpiryOption::Kind;
   const Kind kind = KindOf<Kind>(kExpiryWords, ctx.args[*i]);

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,6 +12,11 @@
 #include "partition/context.h"
 
 namespace holdfast::commands {
+
+// Whether any argument from args[first] on looks like one of `options`. As in Redis that is enough
+// to ask for the rights that such an option needs.
+[[nodiscard]] bool MayHaveOption(engine::Args args, size_t first,
+                                 std::initializer_list<std::string_view> options);
 
 // The outcome of reading one argument.
 enum class Parsed : uint8_t {

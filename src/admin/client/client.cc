@@ -147,7 +147,7 @@ constexpr std::string_view kClientHelp[] = {
 
 constexpr Row kClientRows[] = {
     Container("client", "2.4.0", "Shows and controls connections", kClientHelp)
-        .Traits(kKeepsCaching),
+        .Traits(kKeepsCaching | kIgnoresPause | kChangesConnection),
     HelpRow("client|help", "5.0.0"),
     Row("client|id", ClientId, 2, kNoscript | kLoading | kStale, "5.0.0", "",
         "Tells the number that identifies this connection", "O(1)"),
@@ -163,7 +163,8 @@ constexpr Row kClientRows[] = {
         "Describes this connection, as a line of CLIENT LIST", "O(1)")
         .Tips("nondeterministic_output"),
     Row("client|reply", ClientReply, 3, kNoscript | kLoading | kStale, "3.2.0", "<ON | OFF | SKIP>",
-        "Turns replies to this connection on or off, or skips one", "O(1)"),
+        "Turns replies to this connection on or off, or skips one", "O(1)")
+        .NotOverHttp("each command has an answer"),
     Row("client|no-evict", ClientNoEvict, 3, kAdmin | kNoscript | kLoading | kStale, "7.0.0",
         "<ON | OFF>", "Exempts this connection from being closed for maxmemory-clients", "O(1)"),
     Row("client|no-touch", ClientNoTouch, 3, kNoscript | kLoading | kStale, "7.2.0", "<ON | OFF>",

@@ -5,10 +5,15 @@
 #include "admin/modules.h"
 #include "admin/rows.h"
 #include "base/numbers.h"
+#include "config/redact.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
 #include "engine/version.h"
+#include "partition/partition.h"
+#include "request/errors.h"
+#include "script/call.h"
+#include "script/session_call.h"
 
 namespace holdfast::commands {
 namespace {
@@ -76,7 +81,19 @@ void Ping(SessionContext& ctx) {
   }
 }
 
+void PingInScript(script::SessionCall& call) {
+  if (call.args.size() > 2) {
+    call.reply.Error("ERR wrong number of arguments for 'ping' command");
+  } else if (call.args.size() == 2) {
+    call.reply.Bulk(call.args[1]);
+  } else {
+    call.reply.Simple("PONG");
+  }
+}
+
 void Echo(SessionContext& ctx) { ctx.reply.Bulk(ctx.args[1]); }
+
+void EchoInScript(script::SessionCall& call) { call.reply.Bulk(call.args[1]); }
 
 void Hello(SessionContext& ctx) {
   HelloOptions options;
@@ -140,16 +157,29 @@ void Auth(SessionContext& ctx) {
   ctx.reply.Ok();
 }
 
+constexpr std::string_view kDatabaseOutOfRange =
+    "ERR value is out of range, value must between -2147483648 and 2147483647";
+
 void Select(SessionContext& ctx) {
   int64_t db;
   if (!ctx.ParseInt(1, &db)) return;
   if (db < INT32_MIN || db > INT32_MAX) {
-    ctx.Error("ERR value is out of range, value must between -2147483648 and 2147483647");
+    ctx.Error(kDatabaseOutOfRange);
     return;
   }
   if (const auto why = ctx.core.WhyNoDatabase(db); !why.empty()) return ctx.Error(why);
   ctx.client.db = static_cast<uint32_t>(db);
   ctx.reply.Ok();
+}
+
+void SelectInScript(script::SessionCall& call) {
+  int64_t db;
+  if (!ParseInt64(call.args[1], &db)) return call.reply.Error(engine::kNotInteger);
+  if (db < INT32_MIN || db > INT32_MAX) return call.reply.Error(kDatabaseOutOfRange);
+  const std::string_view why = call.context.partition().host()->WhyNoDatabase(db);
+  if (!why.empty()) return call.reply.Error(why);
+  call.script.Select(static_cast<uint32_t>(db));
+  call.reply.Ok();
 }
 
 void Quit(SessionContext& ctx) {
@@ -185,25 +215,48 @@ void Reset(SessionContext& ctx) {
   ctx.reply.Simple("RESET");
 }
 
+// HELLO version AUTH user password.
+bool IsHelloSecret(const engine::Command&, engine::Args args, size_t i) {
+  for (size_t back = 1; back <= 2 && i > back; ++back) {
+    if (i - back >= 2 && EqualsIgnoreCase(args[i - back], "AUTH")) return true;
+  }
+  return false;
+}
+
+// For clients of the HTTP port.
+constexpr std::string_view kUseToken = "the token says who asks";
+constexpr std::string_view kNothingIsLeft = "requests leave nothing behind";
+
 constexpr Row kConnectionRows[] = {
     Row("ping", Ping, -1, kFast, "1.0.0", "[message]", "Answers PONG, or with its argument", "O(1)")
         .Tips("request_policy:all_shards response_policy:all_succeeded")
-        .Traits(kRunsWhileSubscribed),
+        .Traits(kRunsWhileSubscribed | kChecksHealth | kOnlyEchoes)
+        .InScript(PingInScript),
     Row("echo", Echo, 2, kLoading | kStale | kFast, "1.0.0", "message", "Answers with its argument",
-        "O(1)"),
+        "O(1)")
+        .InScript(EchoInScript)
+        .Traits(kOnlyEchoes),
     Row("hello", Hello, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.0.0",
         "[protover [AUTH username password] [SETNAME clientname]]",
-        "Chooses RESP2 or RESP3, can log in, and describes the server", "O(1)"),
+        "Chooses RESP2 or RESP3, can log in, and describes the server", "O(1)")
+        .Secrets(IsHelloSecret)
+        .NotOverHttp(kUseToken),
     Row("auth", Auth, -2, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "1.0.0",
-        "[username] password", "Logs this connection in", "O(N) for N passwords of the user"),
+        "[username] password", "Logs this connection in", "O(N) for N passwords of the user")
+        .Secrets(engine::IsAnyArgument)
+        .NotOverHttp(kUseToken),
     Row("select", Select, 2, kLoading | kStale | kFast, "1.0.0", "index",
-        "Chooses the database that this connection works in", "O(1)"),
+        "Chooses the database that this connection works in", "O(1)")
+        .Databases(DatabaseUse::kSelects, EachNamesDatabase)
+        .InScript(SelectInScript),
     Row("quit", Quit, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "1.0.0", "",
         "Answers OK and hangs up", "O(1)")
-        .Traits(kRunsInsideMulti | kRunsWhileSubscribed),
+        .Traits(kRunsInsideMulti | kRunsWhileSubscribed | kEndsConnection)
+        .NotOverHttp(kNothingIsLeft),
     Row("reset", Reset, 1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.2.0",
         "", "Puts this connection back into the state of a new one", "O(1)")
-        .Traits(kRunsInsideMulti | kRunsWhileSubscribed),
+        .Traits(kRunsInsideMulti | kRunsWhileSubscribed)
+        .NotOverHttp(kNothingIsLeft),
 };
 
 }  // namespace

@@ -51,7 +51,7 @@ constexpr std::string_view kHimportHelp[] = {
 
 constexpr Row kHimportRows[] = {
     Container("himport", "8.10.0", "Makes many hashes that have the same fields", kHimportHelp)
-        .Traits(kUsesFieldSets),
+        .Traits(kUsesFieldSets | kChangesConnection),
     HelpRow("himport|help", "8.10.0").Acl(0),
     Row("himport|prepare", HimportPrepare, -4, kDenyOom | kNoscript, "8.10.0",
         "fieldset-name field [field ...]",

@@ -18,6 +18,7 @@
 #include "cluster/meta/users.h"
 #include "cluster/standby/roles.h"
 #include "cluster/topology.h"
+#include "config/redact.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
 
@@ -496,13 +497,14 @@ constexpr Row kClusterRows[] = {
     Row("cluster|addnode", ClusterAddnode, -4, kWrite | kAdmin | kNoscript | kNoMulti | kAudited,
         "0.1.0", "node-id cluster-address [client-address [tls-port [etcd-url]]]",
         "Admits a node to the cluster; a node that joins sends this", "O(1)")
-        .RunsOn(Route::kMeta),
+        .RunsOn(Route::kMeta)
+        .Traits(kChangesMembers),
     Row("cluster|removenode", ClusterRemovenode, 3,
         kWrite | kAdmin | kNoscript | kNoMulti | kAudited, "0.1.0", "node-id",
         "Moves a node's leaderships and copies to the others, then removes it for good",
         "O(N) for N nodes")
         .RunsOn(Route::kMeta)
-        .Traits(kStartsMoves),
+        .Traits(kStartsMoves | kChangesMembers),
     Row("cluster|setnode", ClusterSetnode, 4, kWrite | kAdmin | kNoscript | kNoMulti | kAudited,
         "0.1.0", "node-id <MEMBER | REMOVED>",
         "Notes that a node has arrived or is gone; nodes send this", "O(1)")
@@ -520,11 +522,13 @@ constexpr Row kClusterRows[] = {
         kWrite | kAdmin | kNoscript | kNoMulti | kInternal, "0.1.0",
         "parameter value [parameter value ...]",
         "Sets options of the whole cluster; CONFIG SET sends this", "O(N) for N options")
-        .RunsOn(Route::kMeta),
+        .RunsOn(Route::kMeta)
+        .Secrets(engine::IsValueOfSecretOption),
     Row("cluster|transfer", ClusterTransfer, 4,
         kAdmin | kNoscript | kNoMulti | kAllowBusy | kAudited, "0.1.0", "partition node-id",
         "Has another node lead a partition", "O(1)")
-        .RunsOn(Route::kPartition),
+        .RunsOn(Route::kPartition)
+        .Traits(kMovesLeader),
     Row("cluster|myid", ClusterMyid, 2, kLoading | kStale, "3.0.0", "", "Tells this node's id",
         "O(1)"),
     Row("sentinel|myid", ClusterMyid, 2, kAdmin, "6.2.0", "", "Tells this node's id", "O(1)"),

@@ -17,6 +17,7 @@
 #include "base/protocol.h"
 #include "cluster/meta/meta_table.h"
 #include "cluster/meta/users.h"
+#include "config/redact.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
@@ -230,7 +231,8 @@ constexpr Row kClusterUserRows[] = {
         "<SET username rule [rule ...] | DEL username [username ...] | LOAD [username rules "
         "[username rules ...]] | ASK>",
         "Changes users of the whole cluster; ACL sends this", "O(N) for N rules")
-        .RunsOn(Route::kMeta),
+        .RunsOn(Route::kMeta)
+        .Secrets(engine::IsAnyArgument),
 };
 
 }  // namespace

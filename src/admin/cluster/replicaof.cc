@@ -263,14 +263,17 @@ constexpr Row kReplicaofRows[] = {
         .ListedAfter("replconf"),
     Row("replconf", Replconf, -1,
         kAdmin | kNoscript | kLoading | kStale | kAllowBusy | kAtFirstCore, "3.0.0", "",
-        "Takes the settings and acknowledgements of a Redis replica", "O(1)"),
+        "Takes the settings and acknowledgements of a Redis replica", "O(1)")
+        .NotOverHttp(kUseRedisPort),
     Row("psync", Psync, -3,
         kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAtFirstCore | kAsksLeaders, "2.8.0", "",
         "Feeds a Redis replica, from where it stopped if possible", "")
-        .Traits(kRunsWhenRemoved),
+        .Traits(kRunsWhenRemoved)
+        .NotOverHttp(kUseRedisPort),
     Row("sync", Sync, 1,
         kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAtFirstCore | kAsksLeaders, "1.0.0", "",
-        "Feeds a Redis replica, beginning with all data", ""),
+        "Feeds a Redis replica, beginning with all data", "")
+        .NotOverHttp(kUseRedisPort),
 };
 
 }  // namespace

@@ -20,6 +20,7 @@
 #include "partition/partition.h"
 #include "partition/wait/counted_copies.h"
 #include "redis/replica_feed.h"
+#include "script/session_call.h"
 
 namespace holdfast::commands {
 namespace {
@@ -422,19 +423,25 @@ void Readwrite(SessionContext& ctx) {
   ctx.reply.Ok();
 }
 
+void WaitInScript(script::SessionCall& call) { ReplyCopiesToScript(call, /*of_log=*/false); }
+
+void WaitaofInScript(script::SessionCall& call) { ReplyCopiesToScript(call, /*of_log=*/true); }
+
 constexpr Row kReplicationRows[] = {
     Row("wait", Wait, 3, kBlocking, "3.0.0", "numreplicas timeout",
         "Waits until so many replicas have this connection's writes", "O(N) for N partitions")
         .Group("generic")
         .Acl(kAclConnection)
         .Tips("request_policy:all_shards response_policy:agg_min")
-        .Traits(kCountsCopies),
+        .Traits(kCountsCopies)
+        .InScript(WaitInScript),
     Row("waitaof", Waitaof, 4, kBlocking, "7.2.0", "numlocal numreplicas timeout",
         "Does WAIT, but counts only copies that are synced to disk", "O(N) for N partitions")
         .Group("generic")
         .Acl(kAclConnection)
         .Tips("request_policy:all_shards response_policy:agg_min")
-        .Traits(kCountsCopies),
+        .Traits(kCountsCopies)
+        .InScript(WaitaofInScript),
     Row("role", Role, 1, kNoscript | kLoading | kStale | kFast, "2.8.12", "",
         "Says whether a Redis is followed, and lists the other nodes and replicas",
         "O(N) for N nodes")

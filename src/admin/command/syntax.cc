@@ -274,7 +274,7 @@ std::optional<std::vector<Argument>> ParseSyntax(std::string_view syntax) {
 std::vector<Argument> ArgumentsOf(const engine::Command& command) {
   std::optional<std::vector<Argument>> arguments = ParseSyntax(command.syntax);
   CHECK_MSG(arguments.has_value(), engine::FullName(command).c_str());
-  if (command.name == "incrbyfloat") arguments->back().type = ArgumentType::kDouble;
+  if (command.has(engine::kEndsWithFloat)) arguments->back().type = ArgumentType::kDouble;
   int position = command.parent.empty() ? 1 : 2;
   MarkKeys(command, &*arguments, &position);
   return std::move(*arguments);

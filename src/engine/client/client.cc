@@ -44,8 +44,7 @@ void Client::FlushWhenOpen() {
 
 uint32_t Client::DatabaseAfter(const QueuedCommand& command) const {
   int64_t wanted = 0;
-  const bool selects = command.command->name == "select" &&
-                       ParseInt64(command.args.args()[1], &wanted) &&
+  const bool selects = command.command->selects() && ParseInt64(command.args.args()[1], &wanted) &&
                        core->WhyNoDatabase(wanted).empty();
   return selects ? static_cast<uint32_t>(wanted) : command.db;
 }

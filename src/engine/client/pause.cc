@@ -35,13 +35,12 @@ void Core::SetPause(const Pause& pause) {
 
 bool Core::IsPaused(const Client& client, const Command& command, Args args) {
   if (pause_.until_ms == 0) return false;
-  // CLIENT UNPAUSE has to get through.
-  if (command.name == "client" || command.parent == "client") return false;
+  if (command.has(kIgnoresPause)) return false;
   // The node itself goes on with the cluster's records and leaders.
-  const bool keeps_cluster = command.route == Route::kMeta || command.name == "transfer";
-  if (client.user == nullptr && command.parent == "cluster" && keeps_cluster) return false;
+  const bool keeps_cluster = command.route == Route::kMeta || command.has(kMovesLeader);
+  if (client.user == nullptr && command.has(kAboutCluster) && keeps_cluster) return false;
   if (!pause_.only_writes) return true;
-  if (command.name == "exec" && client.in_multi) return client.queued_may_write;
+  if (command.has(kRunsQueued) && client.in_multi) return client.queued_may_write;
   return RequestMayWrite(this, command, args);
 }
 

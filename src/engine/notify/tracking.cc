@@ -194,14 +194,14 @@ std::vector<std::string> Tracking::KeysWithoutLog(const Client& client, const Co
   bool may_be_there = (in_memory >> client.db & 1) != 0;
   std::vector<int> positions;
   const auto add = [&](const Command& one, Args its_args) {
-    may_be_there |= one.name == "select";
+    may_be_there |= one.selects();
     // A script may select any database.
     if ((one.acl & kAclScripting) == 0 && !(may_be_there && one.has(kReadonly))) return;
     positions.clear();
     if (one.searches() || !FindKeys(one, its_args, &positions)) return;
     for (const int i : positions) keys.emplace_back(its_args[static_cast<size_t>(i)]);
   };
-  if (command.name != "exec") {
+  if (!command.has(kRunsQueued)) {
     add(command, args);
   } else {
     for (const QueuedCommand& queued : client.queued) add(*queued.command, queued.args.args());

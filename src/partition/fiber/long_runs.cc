@@ -89,7 +89,9 @@ bool LongRuns::IsFor(std::span<const Request> requests, bool may_suspend) const 
 
 bool LongRuns::RunsScript() const { return MayRunScript(*run_->request().command); }
 
-bool LongRuns::RunsFunction() const { return run_->request().command->name.starts_with("fcall"); }
+bool LongRuns::RunsFunction() const {
+  return run_->request().command->script == ScriptSource::kFunction;
+}
 
 void LongRuns::SetBusy(bool busy) {
   run_->busy = busy;

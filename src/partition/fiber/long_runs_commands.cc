@@ -20,7 +20,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/numbers.h"
 #include "data/objects/list_object.h"
 #include "partition/fiber/fiber_run.h"
 #include "partition/partition.h"
@@ -29,16 +28,9 @@
 namespace holdfast::engine {
 namespace {
 
-bool IsSessionKeep(const Command& command) {
-  return command.name == "keep" && command.parent == "session";
-}
-
-// EXTEND, or LOCK name owner milliseconds XX.
 bool IsRenewal(const Request& request) {
-  const Args args = request.args;
-  if (request.command->name == "extend") return true;
-  return request.command->name == "lock" && args.size() == 5 && EqualsIgnoreCase(args[4], "XX") &&
-         !EqualsIgnoreCase(args[3], "SESSION");
+  const RequestTest only_renews = request.command->only_renews;
+  return only_renews != nullptr && only_renews(request.args);
 }
 
 }  // namespace
@@ -183,7 +175,7 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
   const int64_t now_ms = host_->NowMs();
   const FiberRun& run = *run_;
   if (IsLeaseKeepAlive(requests)) return true;
-  const bool only_keeps = requests.size() == 1 && IsSessionKeep(*requests[0].command);
+  const bool only_keeps = requests.size() == 1 && requests[0].command->has(kKeepsSession);
   const bool only_renews = requests.size() == 1 && IsRenewal(requests[0]);
   if (run.closed && !only_keeps && !only_renews) return false;
   if (run.origin == origin.Name()) return false;
@@ -218,10 +210,10 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
         return false;
       if (!may_write) continue;
       // In a transaction it would have to be suspended to ask for the session.
-      const bool locks = command.name == "lock" || command.name == "lockm";
+      const bool locks = command.has(kTakesLocks);
       if (locks && object != nullptr && object->heap_position == data::kInSession) return false;
-      // The target of these may be in another database, and have expired or be waited for there.
-      const bool crosses = command.name == "copy" || command.name == "move";
+      // Its target may be in another database, and have expired or be waited for there.
+      const bool crosses = command.crosses_databases();
       for (uint32_t db = 0; crosses && db < data::kLogicalDatabases; ++db) {
         const data::Database& other = *partition.keyspace_->Logical(db);
         const data::Object* const target = other.table.Find(key);

@@ -67,7 +67,7 @@ bool Latches::MayHaveChanged(const data::Database& database, std::string_view na
 std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool in_local_txn,
                                             bool heeds_time) const {
   const Command& command = *request.command;
-  const bool is_about_group = command.route == Route::kPartition && command.parent == "cluster" &&
+  const bool is_about_group = command.route == Route::kPartition && command.has(kAboutCluster) &&
                               !command.needs_every_partition;
   if (is_about_group || command.has(kAllowBusy)) return std::nullopt;
   // A script that meets a latch starts over. Where there is only one partition, as after a merge,
@@ -83,14 +83,15 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool in_loca
   const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
   if (!has_keys || UsesOtherKeys(command, request.args)) {
     // These close revisions, of which the transaction may have drawn one.
-    if (command.names_prefix() || command.parent == "history") {
+    if (command.names_prefix() || command.has(kClosesRevisions)) {
+      const bool only_closes = command.has(kOnlyClosesRevisions);
       std::optional<TxnId> id = InTheWay(data::kHistoriesSlot, /*writes=*/true);
       // A numbered history has the slot of its prefix. An intent there may be acknowledged already.
-      if (!id.has_value() && command.name == "close" && data::HasHashTag(request.args[3])) {
+      if (!id.has_value() && only_closes && data::HasHashTag(request.args[3])) {
         id = InTheWay(KeySlot(request.args[3]), /*writes=*/false);
       }
       if (id.has_value()) return Obstacle{*id};
-      if (command.name == "close") return std::nullopt;
+      if (only_closes) return std::nullopt;
     }
     return InTheWayOfAll(command.may_write() || command.needs_every_partition);
   }
@@ -100,8 +101,8 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool in_loca
   for (const int i : positions) {
     const data::HashedKey key = partition_->keyspace().Hash(request.args[static_cast<size_t>(i)]);
     if (!partition_->Owns(key.slot)) continue;
-    // These may write into a history of another database.
-    const bool crosses = command.name == "copy" || command.name == "move";
+    // It may write into a history of another database.
+    const bool crosses = command.crosses_databases();
     for (uint32_t db = 0; crosses && db < data::kLogicalDatabases; ++db) {
       const data::Database& other = *partition_->keyspace().Logical(db);
       if (const auto id = InTheWay(other, key.key, /*writes=*/true)) return Obstacle{*id};

@@ -20,12 +20,9 @@ constexpr size_t kMostSharedReplyBytes = size_t{8} << 20;
 
 bool MayRunDistributed(const Command& command) {
   if (command.has(kPubsub)) return command.data != nullptr;  // PUBLISH in a transaction
-  // These tell how a key is kept, and how it was used.
-  const bool looks_inside =
-      command.parent == "object" || command.parent == "memory" || command.parent == "debug";
   return (command.route == Route::kKeys || command.route == Route::kMultiPartition) &&
-         !command.names_prefix() && !looks_inside &&
-         (!command.needs_every_partition || command.parent == "session");
+         !command.names_prefix() && !command.has(kDescribesKey) &&
+         (!command.needs_every_partition || command.has(kAboutSession));
 }
 
 Workspace::Workspace(const TxnSetting& setting, std::span<const Grant> grants, std::span<Job> jobs)
@@ -309,7 +306,7 @@ void Workspace::NoteLookup(const Request& request, std::string_view name, bool m
   Copy* const copy = it == copies_.end() || it->second.value == nullptr ? nullptr : &it->second;
   // See OvertakesWaiters.
   is_stopped_ |= copy != nullptr && copy->value->waiters > 0 && current_ > 0 &&
-                 request.command->name == "xreadgroup";
+                 request.command->has(kTakesInPlace);
   if (copy != nullptr && copy->part == nullptr) return;
   if (!request.command->NeedsValues(request.args) || (copy == nullptr && may_be_cold)) {
     if (copy == nullptr) AddMiss(key);
@@ -366,9 +363,8 @@ const TxnValue& Workspace::Facts(uint32_t db, std::string_view name) const {
 }
 
 std::string_view Workspace::WhyNot(const Command& command) {
-  // WAIT asks for the copies of a log.
   const bool may_run = command.route == Route::kSession
-                           ? command.name != "wait" && command.name != "waitaof"
+                           ? !command.has(kCountsCopies)
                            : MayRunDistributed(command) && !command.needs_every_partition;
   if (may_run) return {};
   needs_one_node_ = true;

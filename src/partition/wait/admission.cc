@@ -16,8 +16,7 @@ bool MayWrite(std::span<const Request> requests) {
 }
 
 bool IsLeaseKeepAlive(std::span<const Request> requests) {
-  return requests.size() == 1 && requests[0].command->name == "keepalive" &&
-         requests[0].command->parent == "etcd";
+  return requests.size() == 1 && requests[0].command->has(kKeepsLeases);
 }
 
 namespace {

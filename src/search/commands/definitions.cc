@@ -7,6 +7,7 @@
 
 #include "base/fields.h"
 #include "base/hash.h"
+#include "base/numbers.h"
 #include "partition/partition.h"
 #include "search/commands/call.h"
 #include "search/commands/deletion.h"
@@ -139,6 +140,8 @@ void DropIndex(Call& call) {
   is_step ? RunDeletionStep(call) : Define<Drop>(call);
 }
 
+bool DropsKeysToo(engine::Args args) { return args.size() >= 3 && EqualsIgnoreCase(args[2], "DD"); }
+
 constexpr Row DefinitionRow(std::string_view name, engine::DataHandler handler, int arity,
                             std::string_view syntax, std::string_view summary) {
   return Row(name, handler, arity, kWrite, "1.0.0", syntax, summary,
@@ -160,7 +163,8 @@ constexpr Row kDefinitionRows[] = {
         .Flags(kDenyOom),
     DefinitionRow("ft.dropindex", Handler<DropIndex>, -2, "index [DD]",
                   "Removes an index, and with DD its keys")
-        .Send(SendDrop),
+        .Send(SendDrop)
+        .ReadsIndexIf(DropsKeysToo),
     DefinitionRow("ft.aliasadd", Handler<Define<AddAlias>>, 3, "alias index",
                   "Gives an index another name"),
     DefinitionRow("ft.aliasupdate", Handler<Define<UpdateAlias>>, 3, "alias index",

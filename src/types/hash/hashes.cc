@@ -277,9 +277,8 @@ void Hrandfield(ExecContext& ctx) {
   PickRandom<Field>(
       ctx, count, hash->size(), [&] { return hash->Random(ctx.partition().rng()); },
       [&](auto visit) {
-        hash->ForEach([&](std::string_view field, std::string_view value) {
-          visit({field, value});
-        });
+        hash->ForEach(
+            [&](std::string_view field, std::string_view value) { visit({field, value}); });
       },
       [&](const Field& field) {
         if (with_values) ctx.reply.Pair();

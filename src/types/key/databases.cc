@@ -451,7 +451,8 @@ constexpr Row kDatabaseRows[] = {
         .RunsInEach()
         .Group("server")
         .Acl(kAclKeyspace | kAclDangerous)
-        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+        .Tips("request_policy:all_shards response_policy:all_succeeded")
+        .Databases(DatabaseUse::kAll),
     Row("swapdb", Swapdb, 3, kWrite | kFast | kAudited, "4.0.0", "index1 index2",
         "Exchanges the contents of two databases",
         "O(N) for N partitions and keys that clients wait for or watch")
@@ -459,7 +460,8 @@ constexpr Row kDatabaseRows[] = {
         .RunsInEach()
         .Group("server")
         .Acl(kAclKeyspace | kAclDangerous)
-        .Traits(kOnlyAtomic),
+        .Traits(kOnlyAtomic)
+        .Databases(DatabaseUse::kNamed, EachNamesDatabase),
 };
 
 }  // namespace

@@ -384,7 +384,8 @@ constexpr Row kHistoryRows[] = {
         .RunsInEach(),
     Row("history|close", HistoryClose, 5, kReadonly | kHistoryStep, "0.3.0",
         "partition prefix revision", "Closes a revision in a partition; nodes send this", "O(1)")
-        .RunsOn(Route::kPartition),
+        .RunsOn(Route::kPartition)
+        .Traits(kOnlyClosesRevisions),
     Row("history|drop", HistoryDrop, 3, kWrite | kAdmin | kByItself, "0.3.0", "prefix",
         "Forgets the order and the past of the keys with a prefix", "O(N) for N keys")
         .RunsOn(Route::kKeys)

@@ -244,6 +244,12 @@ void Move(ExecContext& ctx) {
   ctx.reply.Integer(1);
 }
 
+bool IsDatabaseOfCopy(engine::Args args, size_t i) {
+  return i > 3 && EqualsIgnoreCase(args[i - 1], "DB");
+}
+
+bool IsDatabaseOfMove(engine::Args, size_t i) { return i == 2; }
+
 constexpr Row kKeyRows[] = {
     Row("del", Del, -2, kWrite, KeysFrom(1, -1, 1, kKeyRm | kKeyDelete), "1.0.0", "key [key ...]",
         "Deletes keys, and counts those that existed", "O(N) for N keys")
@@ -265,7 +271,8 @@ constexpr Row kKeyRows[] = {
         "Marks keys as just used, and counts those that exist", "O(N) for N keys")
         .RunsOn(Route::kMultiPartition, Merge::kSumIntegers)
         .Values(ValueUse::kNever)
-        .Tips("request_policy:multi_shard response_policy:agg_sum"),
+        .Tips("request_policy:multi_shard response_policy:agg_sum")
+        .Traits(kAlwaysTouches),
     Row("type", Type, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key",
         "Names the kind of value that a key holds", "O(1)")
         .Values(ValueUse::kNever),
@@ -283,10 +290,12 @@ constexpr Row kKeyRows[] = {
         "source destination [DB destination-db] [REPLACE]",
         "Duplicates a key, with its time to live", "O(N) for N elements")
         .MoreKeys(KeyAt(2, kKeyOw | kKeyUpdate))
-        .Values(ValueUse::kOfFirstKey),
+        .Values(ValueUse::kOfFirstKey)
+        .Databases(DatabaseUse::kSelectedAndNamed, IsDatabaseOfCopy),
     Row("move", Move, 3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "1.0.0",
         "key db", "Transfers a key to a database that lacks it", "O(N) for N elements, at most")
-        .Values(ValueUse::kOfFirstKey),
+        .Values(ValueUse::kOfFirstKey)
+        .Databases(DatabaseUse::kSelectedAndNamed, IsDatabaseOfMove),
 };
 
 }  // namespace

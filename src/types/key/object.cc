@@ -142,7 +142,8 @@ constexpr std::string_view kObjectHelp[] = {
 };
 
 constexpr Row kObjectRows[] = {
-    Container("object", "2.2.3", "Tells what is known of a key besides its value", kObjectHelp),
+    Container("object", "2.2.3", "Tells what is known of a key besides its value", kObjectHelp)
+        .Traits(kDescribesKey),
     HelpRow("object|help", "6.2.0").ListedAfter("revision"),
     Row("object|encoding", ObjectEncoding, 3, kReadonly, KeyAt(2, kKeyRo), "2.2.3", "key",
         "Names the form in which Redis would keep a value", "O(1)")
@@ -159,7 +160,8 @@ constexpr Row kObjectRows[] = {
         "Answers 1 for any key, since keys share no values", "O(1)")
         .Tips("nondeterministic_output"),
     Row("memory|usage", MemoryUsage, -3, kReadonly, KeyAt(2, kKeyRo), "4.0.0",
-        "key [SAMPLES count]", "Says how many bytes of memory a key takes", "O(1)"),
+        "key [SAMPLES count]", "Says how many bytes of memory a key takes", "O(1)")
+        .Traits(kDescribesKey),
 };
 
 }  // namespace

@@ -335,15 +335,39 @@ void Lockm(ExecContext& ctx) {
   }
 }
 
+// LOCK name owner milliseconds.
+int64_t RepeatLockMs(engine::Args args) { return engine::LeaseMsAt(args, 3); }
+
+// LOCKM numkeys name [name …] owner milliseconds.
+int64_t RepeatLockmMs(engine::Args args) {
+  int64_t names;
+  if (!ParseInt64(args[1], &names) || names < 1 || names > 1 << 20) return 0;
+  return engine::LeaseMsAt(args, 3 + static_cast<size_t>(names));
+}
+
+// Without TOKEN it could give back a lock that its owner has taken again since.
+int64_t RepeatUnlockMs(engine::Args args) { return args.size() == 5 ? engine::kAlwaysSafeMs : 0; }
+
+// LOCK name owner milliseconds XX.
+bool OnlyRenewsLock(engine::Args args) {
+  return args.size() == 5 && EqualsIgnoreCase(args[4], "XX") &&
+         !EqualsIgnoreCase(args[3], "SESSION");
+}
+
 constexpr Row kLockRows[] = {
     Row("lock", Lock, -4, kWrite | kDenyOom | kBlocking | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "0.1.0",
         "name owner <milliseconds [SHARED | LIMIT holders] | SESSION id> [XX | WAIT milliseconds]",
         "Takes or prolongs a lock, and returns its fencing token", "O(log N) for N leases")
-        .MoreKeys(KeyAfter("SESSION", 3, kKeyRo | kKeyAccess)),
+        .MoreKeys(KeyAfter("SESSION", 3, kKeyRo | kKeyAccess))
+        .Traits(kTakesLocks)
+        .SafeToRepeat(RepeatLockMs)
+        .OnlyRenewsIf(OnlyRenewsLock),
     Row("unlock", Unlock, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "0.1.0",
         "name owner [TOKEN token]", "Releases a lock, if this owner holds it",
-        "O(log N) for N leases"),
+        "O(log N) for N leases")
+        .Traits(kZeroWhenRepeated)
+        .SafeToRepeat(RepeatUnlockMs),
     Row("held", Held, 3, kReadonly | kFast | kGuard, KeyAt(1, kKeyRo | kKeyAccess), "0.2.0",
         "name token", "Makes a transaction do nothing unless a lock is held with this token",
         "O(1)"),
@@ -353,7 +377,9 @@ constexpr Row kLockRows[] = {
         CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyUpdate), "0.2.0",
         "numkeys name [name ...] owner milliseconds [ANY] [WAIT milliseconds]",
         "Takes several locks at once, or the first that is free",
-        "O(M log N) for M locks among N leases"),
+        "O(M log N) for M locks among N leases")
+        .Traits(kTakesLocks)
+        .SafeToRepeat(RepeatLockmMs),
 };
 
 }  // namespace

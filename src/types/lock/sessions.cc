@@ -137,15 +137,23 @@ constexpr std::string_view kSessionHelp[] = {
     "    Open a session that ends unless it is kept.",
 };
 
+// SESSION OPEN id milliseconds.
+int64_t RepeatOpenMs(engine::Args args) { return engine::LeaseMsAt(args, 3); }
+
 constexpr Row kSessionRows[] = {
     Container("session", "0.2.0", "Manages sessions: one lease for many locks and keys",
-              kSessionHelp),
+              kSessionHelp)
+        .Traits(kAboutSession),
     HelpRow("session|help", "0.2.0"),
     Row("session|open", SessionOpen, 4, kWrite | kDenyOom | kFast,
         KeyAt(2, kKeyRw | kKeyAccess | kKeyUpdate), "0.2.0", "id milliseconds",
-        "Opens a session, which ends unless it is kept", "O(log N) for N leases"),
+        "Opens a session, which ends unless it is kept", "O(log N) for N leases")
+        .Traits(kZeroWhenRepeated)
+        .SafeToRepeat(RepeatOpenMs),
     Row("session|keep", SessionKeep, 3, kWrite | kFast, KeyAt(2, kKeyRw | kKeyAccess | kKeyUpdate),
-        "0.2.0", "id", "Restarts a session's lease", "O(log N) for N leases"),
+        "0.2.0", "id", "Restarts a session's lease", "O(log N) for N leases")
+        .Traits(kKeepsSession)
+        .SafeToRepeat(engine::AlwaysSafe),
     Row("session|close", SessionClose, 3, kWrite | kFast,
         KeyAt(2, kKeyRw | kKeyAccess | kKeyDelete), "0.2.0", "id",
         "Ends a session, with its locks and keys", "O(N) for N locks and keys")

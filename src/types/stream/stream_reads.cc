@@ -466,7 +466,8 @@ constexpr Row kStreamReadRows[] = {
         "GROUP group consumer [COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK milliseconds] "
         "[CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
         "Reads new or pending entries as a consumer of a group, and can wait for some",
-        "O(M log N) for M of N entries, in each stream"),
+        "O(M log N) for M of N entries, in each stream")
+        .Traits(kTakesInPlace),
 };
 
 }  // namespace

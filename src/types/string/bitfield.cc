@@ -208,13 +208,19 @@ void RunBitfield(ExecContext& ctx, bool read_only) {
 void Bitfield(ExecContext& ctx) { RunBitfield(ctx, false); }
 void BitfieldRo(ExecContext& ctx) { RunBitfield(ctx, true); }
 
+uint32_t KeyFlagsOfBitfield(engine::Args args) {
+  const bool writes = MayHaveOption(args, 2, {"SET", "INCRBY"});
+  return writes ? kKeyRw | kKeyAccess | kKeyUpdate : kKeyRo | kKeyAccess;
+}
+
 constexpr Row kBitfieldRows[] = {
     Row("bitfield", Bitfield, -2, kWrite | kDenyOom,
         KeyAt(1, kKeyRw | kKeyUpdate | kKeyAccess | kKeyVariable), "3.2.0",
         "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value | "
         "INCRBY encoding offset increment> [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] "
         "<SET encoding offset value | INCRBY encoding offset increment> ...]]",
-        "Reads and changes integers that are packed into a string", "O(N) for N operations"),
+        "Reads and changes integers that are packed into a string", "O(N) for N operations")
+        .KeyFlags(KeyFlagsOfBitfield),
     Row("bitfield_ro", BitfieldRo, -2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "6.0.0",
         "key [GET encoding offset [GET encoding offset ...]]",
         "Reads integers that are packed into a string", "O(N) for N operations"),

@@ -242,6 +242,9 @@ void Msetex(ExecContext& ctx) {
   ctx.reply.Integer(holds ? 1 : 0);
 }
 
+// Without OWNER it could extend a lock that another client has taken since.
+int64_t RepeatExtendMs(engine::Args args) { return args.size() == 5 ? engine::kAlwaysSafeMs : 0; }
+
 constexpr Row kCasRows[] = {
     Row("cas", Cas, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
         "0.1.0",
@@ -265,7 +268,9 @@ constexpr Row kCasRows[] = {
         "Restarts a key's time to live or a lock's lease, and keeps its revision",
         "O(log N) for N keys that expire")
         .Group("generic")
-        .Acl(kAclKeyspace | kAclLock),
+        .Acl(kAclKeyspace | kAclLock)
+        .SafeToRepeat(RepeatExtendMs)
+        .OnlyRenewsIf([](engine::Args) { return true; }),
     Row("delex", Delex, -2, kWrite | kFast, KeyAt(1, kKeyRm | kKeyAccess | kKeyDelete), "0.1.0",
         "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest | IFREV revision]",
         "Deletes a key, if its value, digest or revision meets a condition", "O(N) for N bytes"),

@@ -353,6 +353,12 @@ void Incrbyfloat(ExecContext& ctx) {
   ctx.reply.Bulk(text);
 }
 
+uint32_t KeyFlagsOfSet(engine::Args args) {
+  // A condition on the value tells the client something of it, too.
+  const bool reads = MayHaveOption(args, 3, {"GET", "IFEQ", "IFNE", "IFDEQ", "IFDNE"});
+  return reads ? kKeyRw | kKeyAccess | kKeyUpdate : kKeyOw | kKeyUpdate;
+}
+
 constexpr Row kStringRows[] = {
     Row("get", Get, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key",
         "Reads a string", "O(1)"),
@@ -365,7 +371,8 @@ constexpr Row kStringRows[] = {
         "O(1); O(log N) among N keys that expire")
         .MoreKeys(KeyAfter("SESSION", 3, kKeyRo | kKeyAccess))
         .Values(ValueUse::kWithOptions)
-        .Traits(kNeedsLittle),
+        .Traits(kNeedsLittle)
+        .KeyFlags(KeyFlagsOfSet),
     Row("setnx", Setnx, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyOw | kKeyInsert), "1.0.0",
         "key value", "Writes a string, unless the key exists", "O(1)"),
     Row("setex", Setex, 4, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "2.0.0",
@@ -419,7 +426,8 @@ constexpr Row kStringRows[] = {
         "1.0.0", "key decrement", "Subtracts an integer from a counter", "O(1)"),
     Row("incrbyfloat", Incrbyfloat, 3, kWrite | kDenyOom | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.6.0", "key increment",
-        "Adds a floating-point number to a counter", "O(1)"),
+        "Adds a floating-point number to a counter", "O(1)")
+        .Traits(kEndsWithFloat),
 };
 
 }  // namespace

@@ -17,8 +17,12 @@ constexpr KeySpec kFirstKey = {.kind = KeySpec::Kind::kRange, .first = 1, .last 
 constexpr KeySpec kScriptKeys = {.kind = KeySpec::Kind::kNumKeys, .first = 2};
 const Command kSet = {.name = "set", .keys = kFirstKey};
 const Command kAppend = {.name = "append", .keys = kFirstKey};
-const Command kEval = {.name = "eval", .flags = kNoMandatoryKeys, .keys = kScriptKeys};
-const Command kEvalsha = {.name = "evalsha", .flags = kNoMandatoryKeys, .keys = kScriptKeys};
+const Command kEval = {
+    .name = "eval", .flags = kNoMandatoryKeys, .keys = kScriptKeys, .script = ScriptSource::kBody};
+const Command kEvalsha = {.name = "evalsha",
+                          .flags = kNoMandatoryKeys,
+                          .keys = kScriptKeys,
+                          .script = ScriptSource::kSha1};
 
 Once NameOf(const Command& command, const Arguments& words, std::string_view id = "id",
             uint32_t db = 0) {

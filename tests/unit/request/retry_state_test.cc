@@ -175,14 +175,13 @@ TEST_CASE("an unlock that finds nothing when it is sent again is in doubt") {
   const PeerReply nothing = PeerReply::Bytes(":0\r\n");
   for (const auto& kind : {kOwnersWrite, kOnceWrite}) {
     Retried unlock(kind);
-    unlock.command.name = "unlock";
-    unlock.command.acl = kAclLock;
+    unlock.command.traits = kZeroWhenRepeated;
     CHECK_FALSE(unlock.Doubts(nothing));
     CHECK(unlock.Try(Attempted::kLost).empty());
     CHECK(unlock.Doubts(nothing) != kind.has_receipt);
     CHECK_FALSE(unlock.Doubts(PeerReply::Bytes(":1\r\n")));
     CHECK_FALSE(unlock.Doubts(PeerReply::Error("ERR")));
-    unlock.command.name = "keep";  // the second answer is the one that counts
+    unlock.command.traits = {};  // the second answer is the one that counts
     CHECK_FALSE(unlock.Doubts(nothing));
   }
 }
