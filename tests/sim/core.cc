@@ -75,6 +75,7 @@ void Core::WakeAt(int64_t at_ms) {
 
 void Core::Tick() {
   tick_at_ms_ = 0;
+  ForwardingOf(number_).CheckInvariants();
   if (const int64_t wish_ms = ForwardingOf(number_).Tick(); wish_ms != 0) WakeAt(wish_ms);
 }
 

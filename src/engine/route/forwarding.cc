@@ -136,6 +136,10 @@ int64_t Forwarding::Tick() {
   return wish == 0 ? soon_ms : std::min(wish, soon_ms);
 }
 
+void Forwarding::CheckInvariants() const {
+  for (const auto& [client, pipeline] : pipelines_) pipeline.CheckInvariants();
+}
+
 bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {
   if (const std::shared_ptr<Operation> operation = FindBlocking(place)) {
     operation->OnServed(std::move(*bytes));

@@ -73,6 +73,8 @@ class Forwarding final : public RouterHost {
   void TurnEnd();
   // Monotonic ms at which it wants to be called again at the latest; 0: no wish.
   int64_t Tick();
+  // Walks all operations, lanes and batches; for the simulation. Not inside another call.
+  void CheckInvariants() const;
   // A partition answers a blocked request, or gives it back. Both return false, and leave their
   // arguments alone, if the place is neither an operation's nor another node's.
   bool Deliver(const ReplyAddress& place, std::string* bytes);

@@ -14,7 +14,8 @@
 namespace holdfast::engine {
 namespace {
 
-// The client's node has to know of these by their reply, or it would say that no move is left.
+// Whether the request starts moves of partitions. The client's node has to know of them by the time
+// of the reply, or it would say that no move is left.
 bool StartsMoves(const PeerRequest& request) {
   if (request.type != PeerRequestType::kCommand) return false;
   const Command& command = *request.commands[0].command;
@@ -34,6 +35,8 @@ Operation::~Operation() = default;
 // ---- The start
 
 void Operation::Init(Args borrowed) {
+  CHECK(state_ == State::kNew);
+  CHECK(is_ordered || !is_pipelined);
   const RetryState::Kind kind = RetryState::Kind::Of(request, borrowed);
   // The clock is read only for requests whose age matters.
   const bool is_timed = kind.blocks || (is_attempt && kind.has_receipt);
@@ -42,23 +45,31 @@ void Operation::Init(Args borrowed) {
 }
 
 void Operation::Start(Args borrowed) {
+  CHECK(borrowed.empty() || request.type == PeerRequestType::kMultiPartitionCommand);
   Init(borrowed);
+  Enter(State::kQueued);
   borrowed_ = borrowed;
   if (request.IsMultiPartition() && host_.in_cluster()) {
     home_.affinity().Count(host_.map(), request, borrowed);
   }
-  // Most multi-partition requests run at once, and need no pipeline of their own.
+  // Most multi-partition requests run at once, so one that is alone joins only if it has to wait.
   const bool is_brief = request.IsMultiPartition() && !blocks();
   if (!is_brief || home_.FindPipeline(reply.client) != nullptr) JoinPipeline();
   Attempt();
-  if (is_answered()) return;
+  if (is_answered()) {
+    borrowed_ = {};
+    return;
+  }
   KeepArgs();
   if (pipeline_ == nullptr && state_ != State::kRunning) JoinPipeline();
 }
 
 void Operation::StartAll(const Series& series) {
+  CHECK(!series.empty());
   for (const std::shared_ptr<Operation>& one : series) {
+    CHECK(one->is_attempt && one->reply.client == series.front()->reply.client);
     one->Init({});
+    one->Enter(State::kQueued);
     one->JoinPipeline();
   }
   series.front()->Proceed();
@@ -66,8 +77,9 @@ void Operation::StartAll(const Series& series) {
 
 void Operation::AdoptBlocked(Args args) {
   Init(args);
+  CHECK(blocks() && !request.IsMultiPartition());
   JoinPipeline();
-  state_ = State::kRouted;
+  Enter(State::kRouted);
 }
 
 void Operation::AdoptSuspended(Partition* partition) {
@@ -76,23 +88,46 @@ void Operation::AdoptSuspended(Partition* partition) {
 }
 
 void Operation::KeepArgs() {
-  if (!borrowed_.empty()) request.commands[0].args = OwnedArgs(std::exchange(borrowed_, {}));
+  if (borrowed_.empty()) return;
+  request.commands[0].args = OwnedArgs(borrowed_);
+  borrowed_ = {};
 }
 
 // ---- The order of a connection
 
+void Pipeline::CheckInvariants() const {
+  CHECK(!operations.empty());
+  uint64_t last_number = 0;
+  for (const std::shared_ptr<Operation>& one : operations) {
+    CHECK(one->pipeline_ == this && *one->place_ == one);
+    CHECK(last_number < one->number_ && one->number_ <= joined);
+    last_number = one->number_;
+    CHECK(one->state_ != OperationState::kNew && !one->is_answered());
+    CHECK(one->borrowed_.empty());
+    CHECK(one->is_attempt == operations.front()->is_attempt);
+    CHECK(!one->blocks() || one == operations.back());
+    CHECK(!one->is_in_key_queues_ || (one->blocks() && one->request.IsMultiPartition()));
+  }
+}
+
 void Operation::JoinPipeline() {
+  CHECK(pipeline_ == nullptr);
   if (!is_ordered) return;
   pipeline_ = &home_.PipelineOf(reply.client);
-  place_ = pipeline_->operations.insert(pipeline_->operations.end(), shared_from_this());
+  std::list<std::shared_ptr<Operation>>& operations = pipeline_->operations;
+  // A blocking request holds its client. Forwarding::FindBlocking and the router rely on that.
+  CHECK(operations.empty() || !operations.back()->blocks());
+  place_ = operations.insert(operations.end(), shared_from_this());
   number_ = ++pipeline_->joined;
 }
 
 void Operation::LeavePipeline() {
   if (pipeline_ == nullptr) return;
+  CHECK_MSG(place_->use_count() > 1, "the operation would end with its place in the pipeline");
   WakeNext();
   pipeline_->operations.erase(place_);
-  if (std::exchange(pipeline_, nullptr)->operations.empty()) home_.ErasePipeline(reply.client);
+  if (pipeline_->operations.empty()) home_.ErasePipeline(reply.client);
+  pipeline_ = nullptr;
 }
 
 const Operation* Operation::Previous() const {
@@ -109,16 +144,32 @@ bool Operation::IsExclusive() const {
   return request.IsMultiPartition() || (has_scripts_ && host_.map().is_divided());
 }
 
-// What follows an EXEC runs after it, in whatever partition.
+// The requests behind an EXEC run after it, in whatever partition.
 bool Operation::StopsOthers() const {
   return IsExclusive() || is_attempt ||
          (is_pipelined && request.type == PeerRequestType::kTransaction);
 }
 
-// A lane keeps its requests in order, and the lanes of one map have no key in common. What holds
-// for this operation holds for all before it, since it was let follow them.
+// A lane keeps its requests in order, and the lanes of one map have no key in common. The operations
+// before this one needn't be asked: it is routed only because they have let it follow.
 bool Operation::LetsFollow() const {
   return state_ == State::kRouted && map_epoch_ == host_.map().epoch() && !StopsOthers();
+}
+
+bool Operation::HasTurn() const {
+  const Operation* const previous = Previous();
+  return previous == nullptr || previous->LetsFollow();
+}
+
+bool Operation::IsFirstOrBehindLane() const {
+  const Operation* const previous = Previous();
+  if (previous == nullptr) return true;
+  return previous->state_ == State::kRouted && !previous->request.IsMultiPartition();
+}
+
+bool Operation::IsTakenAlong(State state) const {
+  const Operation* const previous = Previous();
+  return previous != nullptr && previous->state_ == state && is_pipelined && !blocks();
 }
 
 void Operation::WakeNext() {
@@ -126,14 +177,16 @@ void Operation::WakeNext() {
   if (next != nullptr && next->state_ == State::kQueued) next->Wake(home_);
 }
 
-// One that may have run goes on, since the time for its repetition is limited.
 bool Operation::IsPaused() {
-  return was_queued_ && is_pipelined && !is_attempt && !blocks() && !retry.may_have_run() &&
-         host_.IsPaused(*this);
+  const bool has_waited_for_series = was_queued_ && is_pipelined && !is_attempt && !blocks();
+  // A write that may have run goes on, since the time for its repetition is limited.
+  return has_waited_for_series && !retry.may_have_run() && host_.IsPaused(*this);
 }
 
 void Operation::EndPause() {
-  if (std::exchange(is_paused_, false)) Wake(home_);
+  if (!is_paused_) return;
+  is_paused_ = false;
+  Wake(home_);
 }
 
 void Operation::Wake(Forwarding& from) {
@@ -143,43 +196,55 @@ void Operation::Wake(Forwarding& from) {
 // ---- Attempts
 
 void Operation::Proceed() {
-  for (std::shared_ptr<Operation> one = shared_from_this(); one != nullptr;) {
-    std::shared_ptr<Operation> next;
-    if (Operation* const behind = one->Next()) next = behind->shared_from_this();
+  std::shared_ptr<Operation> one = shared_from_this();
+  while (true) {
+    CHECK(one->borrowed_.empty());
+    // An operation that is answered leaves the pipeline, and has no neighbour any more.
+    Operation* const behind = one->Next();
+    std::shared_ptr<Operation> next = behind == nullptr ? nullptr : behind->shared_from_this();
     one->Attempt();
-    const bool goes_on = next != nullptr && next->state_ == State::kQueued &&
-                         (one->is_answered() || one->LetsFollow());
-    one = goes_on ? std::move(next) : nullptr;
+    if (next == nullptr || next->state_ != State::kQueued) return;
+    if (!one->is_answered() && !one->LetsFollow()) return;
+    one = std::move(next);
   }
 }
 
 void Operation::Attempt() {
+  CHECK(state_ != State::kNew);
+  // End can't lock cores, and has woken the operation for this.
   if (is_answered()) return LeaveKeyQueues();
-  if (!IsBetweenAttempts() || NoticeEndOfWait()) return;
+  if (!IsBetweenAttempts()) return;
+  if (NoticeEndOfWait()) return;
   if (cancel == PeerCancelMode::kGone) return Finish(GiveUp());
-  state_ = State::kQueued;
-  // Before the request leaves, so that a change which is committed after its read is reported.
-  if (std::exchange(tracks_reads, false)) {
-    KeepArgs();
-    request.asks_reads = has_scripts_ && request.type == PeerRequestType::kCommand;
-    host_.TrackReads(*this);
-  }
-  const Operation* const previous = Previous();
-  if (previous != nullptr && !previous->LetsFollow()) {
+  Enter(State::kQueued);
+  if (tracks_reads) TrackReads();
+  if (!HasTurn()) {
     was_queued_ = true;
     return;
   }
   is_paused_ = IsPaused();
   if (is_paused_) return retry.RenewDeadline();
-  if (IsOvertaken()) return Refuse(kOvertaken);
+  if (IsOvertakenInSeries()) return Refuse(kOvertaken);
   if (request.IsMultiPartition() || is_attempt) return AttemptMultiPartition();
   if (host_.map().IsSealed(request.partition) && FollowsKeys()) {
     FollowKeys();
     // The caller may be using a partition, and expects that no core is locked.
     if (request.IsMultiPartition()) return Wake(home_);
   }
-  if (previous == nullptr && StopsOthers() && DelegateToLeader()) return;
-  if (previous == nullptr || !IsExclusive()) Submit();
+  if (Previous() == nullptr) {
+    if (StopsOthers() && DelegateToLeader()) return;
+  } else if (IsExclusive()) {
+    return;  // it stays queued, since it may use the partitions of the earlier ones
+  }
+  Submit();
+}
+
+// Before the request leaves, so that a change which is committed after its read is reported.
+void Operation::TrackReads() {
+  tracks_reads = false;
+  KeepArgs();
+  request.asks_reads = has_scripts_ && request.type == PeerRequestType::kCommand;
+  host_.TrackReads(*this);
 }
 
 bool Operation::FollowsKeys() const {
@@ -190,6 +255,7 @@ bool Operation::FollowsKeys() const {
 }
 
 void Operation::FollowKeys() {
+  CHECK(state_ == State::kQueued && members_.empty());
   partitions = PartitionsOf(host_.map(), host_.wide_scripts(), request);
   request.partition = partitions.front();
   if (partitions.size() == 1) return;
@@ -198,22 +264,27 @@ void Operation::FollowKeys() {
 }
 
 void Operation::OnPrepared() {
-  if (state_ != State::kPreparing) return;
-  state_ = State::kWaiting;
+  if (is_answered()) return;
+  CHECK(state_ == State::kPreparing);
+  Enter(State::kWaiting);
   Attempt();
 }
 
 void Operation::Submit() {
+  CHECK(state_ == State::kQueued && IsFirstOrBehindLane());
+  CHECK(borrowed_.empty() && !is_in_key_queues_);
+  CHECK_MSG(!is_attempt, "only the client's node sends a request on");
   if (prepare != nullptr) {
-    state_ = State::kPreparing;
+    Enter(State::kPreparing);
     was_prepared_ = true;
-    return std::exchange(prepare, nullptr)(shared_from_this());
+    auto call = std::exchange(prepare, nullptr);
+    return call(shared_from_this());
   }
   if (has_scripts_) {
     const std::string_view error = host_.AttachScripts(&request);
     if (!error.empty()) return Refuse(error);
   }
-  state_ = State::kRouted;
+  Enter(State::kRouted);
   map_epoch_ = host_.map().epoch();
   WakeNext();
   home_.router().Submit(shared_from_this());
@@ -223,23 +294,24 @@ void Operation::Submit() {
 
 void Operation::OnReply(PeerReply&& result) {
   if (is_answered()) return;
-  if (Previous() != nullptr && (writes() || result.error.empty()))
-    home_.router().NoteExecuted(*this);
+  CHECK(state_ == State::kRouted);
+  // An earlier request of the connection may yet come back, and mustn't run behind this one.
+  const bool may_have_run = writes() || result.error.empty();
+  if (may_have_run && Previous() != nullptr) home_.router().NoteExecuted(*this);
   const bool has_several = request.IsMultiPartition();
   if (has_several && result.IsNotColocated()) return Retry(AttemptedOf(result), home_.NowMs());
-  // The leader's node has told its own caching clients.
-  if (!writes() || !(host_.has_caching_clients() || StartsMoves(request)) ||
-      home_.Leads(request.partition)) {
-    return Finish(std::move(result));
-  }
+  // This node has to have heard of the change by the time of the reply. As the leader it has.
+  const bool has_listeners = writes() && (host_.has_caching_clients() || StartsMoves(request));
+  if (!has_listeners || home_.Leads(request.partition)) return Finish(std::move(result));
   FinishAfterCaches(std::move(result), has_several ? partitions : std::vector{request.partition});
 }
 
 void Operation::OnSealed() {
   if (is_answered()) return;
+  CHECK(state_ == State::kRouted);
   if (request.IsMultiPartition()) return Retry(Attempted::kNotRun, home_.NowMs());
   if (FollowsKeys()) {
-    state_ = State::kQueued;
+    Enter(State::kQueued);
     return Attempt();
   }
   if (request.type == PeerRequestType::kUnwatch) home_.Unwatch(std::move(request.watched));
@@ -248,9 +320,13 @@ void Operation::OnSealed() {
   Finish(PeerReply::Bytes(EncodeTxnAnswer({.verdict = TxnAnswer::Verdict::kNo})));
 }
 
-void Operation::OnServed(std::string served) { Finish(PeerReply::Bytes(std::move(served))); }
+void Operation::OnServed(std::string served) {
+  CHECK(blocks());
+  Finish(PeerReply::Bytes(std::move(served)));
+}
 
 void Operation::OnGivenBack(OwnedArgs args) {
+  CHECK(blocks() && state_ == State::kRouted);
   request.commands[0].args = std::move(args);
   // It goes in front of the requests that came while it waited, but not of its connection's.
   request.id = Previous() == nullptr ? 0 : home_.router().next_id();
@@ -259,39 +335,48 @@ void Operation::OnGivenBack(OwnedArgs args) {
 
 void Operation::Retry(Attempted how, int64_t since_ms) {
   if (is_answered()) return;
-  if (auto last = OnBack(how, home_.NowMs(), since_ms)) return Finish(std::move(*last));
+  CHECK_MSG(!IsBetweenAttempts(), "an attempt has ended twice");
+  std::optional<PeerReply> last_word = OnBack(how, home_.NowMs(), since_ms);
+  if (last_word.has_value()) return Finish(std::move(*last_word));
   // An earlier member of its series tries again, and may take it along.
-  state_ = Previous() == nullptr || Previous()->LetsFollow() ? State::kWaiting : State::kQueued;
-  if (state_ == State::kQueued) return;
+  if (!HasTurn()) return Enter(State::kQueued);
+  Enter(State::kWaiting);
   request.IsMultiPartition() ? WaitForLeaders() : Wake(home_);
 }
 
 // ---- Requests to end
 
 void Operation::Unblock(bool with_error, Found found) {
-  const bool is_here = state_ != State::kRouted && state_ != State::kCoordinated && !is_blocked_;
-  // A timeout says that the keys had nothing, and has to be kept in a receipt. Only the sender of
-  // an attempt knows whether an earlier one may have run.
-  const bool may_time_out = (was_prepared_ || retry.has_waited()) && !retry.kind().has_receipt;
-  const bool may_give_up = !is_attempt && (with_error || may_time_out);
-  if (state_ == State::kRunning || is_answered() || (is_here && !may_give_up)) return found(false);
-  cancel = with_error ? PeerCancelMode::kError : PeerCancelMode::kTimeout;
+  CHECK(blocks());
+  if (state_ == State::kRunning || is_answered()) return found(false);
+  const PeerCancelMode mode = with_error ? PeerCancelMode::kError : PeerCancelMode::kTimeout;
   if (state_ == State::kCoordinated) {
+    cancel = mode;
     if (const auto coordinator = coordinator_.lock()) coordinator->Unblock(with_error);
     return found(true);
   }
-  if (is_here) {
-    Finish(GiveUp());
-    return found(true);
+  if (state_ == State::kRouted || is_in_key_queues_) {
+    cancel = mode;
+    if (state_ == State::kRouted && home_.router().Cancel(this)) return found(true);
+    return UnblockAt(PartitionOfWait(), with_error, std::move(found));
   }
-  if (state_ == State::kRouted && home_.router().Cancel(this)) return found(true);
-  const uint32_t id = is_blocked_ ? timed_at_ : request.partition;
+  // Nobody else has the request, so the operation answers. A timeout says that the keys had
+  // nothing, which takes an earlier wait to know, and a leader to keep in a receipt. Only the sender
+  // of an attempt knows whether an earlier one may have run.
+  const bool may_time_out = (was_prepared_ || retry.has_waited()) && !retry.kind().has_receipt;
+  if (is_attempt || !(with_error || may_time_out)) return found(false);
+  cancel = mode;
+  Finish(GiveUp());
+  found(true);
+}
+
+void Operation::UnblockAt(uint32_t id, bool with_error, Found found) {
   auto tell = [self = shared_from_this(), found = std::move(found)](bool was_blocked,
                                                                     bool was_queued) mutable {
     if (was_queued) self->Finish(PeerReply::Error(kUnblocked));
-    if (!was_blocked && !self->is_answered() && self->cancel != PeerCancelMode::kGone) {
-      self->cancel.reset();
-    }
+    // The request was on its way, and has missed the word. It waits on, unless the client is gone.
+    const bool goes_on = !was_blocked && !self->is_answered();
+    if (goes_on && self->cancel != PeerCancelMode::kGone) self->cancel.reset();
     found(was_blocked || was_queued || self->has_given_up);
   };
   const uint32_t core = host_.map().Get(id).core;
@@ -309,11 +394,16 @@ void Operation::Unblock(bool with_error, Found found) {
 void Operation::Cancel() {
   cancel = PeerCancelMode::kGone;
   EndPause();
+  // A request that doesn't block ends with its present attempt, or before its next one.
   if (!blocks() || is_answered()) return;
+  bool waits_in_partition = is_in_key_queues_;
   if (state_ == State::kCoordinated) {
     if (const auto coordinator = coordinator_.lock()) coordinator->Unblock(/*with_error=*/true);
-  } else if (is_blocked_ || (state_ == State::kRouted && !home_.router().Cancel(this))) {
-    const uint32_t id = is_blocked_ ? timed_at_ : request.partition;
+  } else if (state_ == State::kRouted) {
+    waits_in_partition = !home_.router().Cancel(this);
+  }
+  if (waits_in_partition) {
+    const uint32_t id = PartitionOfWait();
     home_.AtPartition(id, [id, place = reply](Forwarding& there) {
       there.host().FindPartition(id)->waits().CancelBlocked(place);
     });
@@ -342,18 +432,18 @@ void Operation::Finish(PeerReply&& result) {
   if (is_attempt && pipeline_ != nullptr) NoteInSeries(result);
   End();
   if (answer != nullptr) {
-    std::exchange(answer, nullptr)(std::move(result));
+    auto call = std::exchange(answer, nullptr);
+    call(std::move(result));
   } else {
     host_.Reply(*this, std::move(result));
   }
   if (holds_client) host_.Release(reply.client);
 }
 
-// REQUIRES: the caller holds a reference, since the pipeline's goes.
 void Operation::End() {
-  state_ = State::kAnswered;
+  Enter(State::kAnswered);
   LeavePipeline();
-  if (is_blocked_) Wake(home_);  // to leave the queues of its keys
+  if (is_in_key_queues_) Wake(home_);  // to leave the queues of its keys
   // A transaction on one partition ends its watches where it runs.
   if (request.type == PeerRequestType::kMultiPartitionExec && !is_attempt && !has_unwatched_) {
     home_.Unwatch(std::move(request.watched));

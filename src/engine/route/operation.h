@@ -3,6 +3,13 @@
 // the attempt ended, and the operation's RetryState says what follows. dispatch/README.md has the
 // diagram of states.
 //
+// These rules hold, and are checked:
+// - The state changes only in Enter, by the table in operation_state.h. kAnswered is final, so a
+//   request gets one reply.
+// - An attempt starts only if the previous operation lets this one follow, or takes it along.
+// - A blocking operation is the last one of its pipeline, and shares no attempt.
+// - No arguments stay borrowed after Start.
+//
 // Loop thread of the client's core, which is its home. Other cores only pass it on, read its
 // request during an attempt, and may drop the last reference.
 #pragma once
@@ -19,6 +26,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/check.h"
+#include "engine/route/operation_state.h"
 #include "engine/route/routed.h"
 #include "partition/exec_result.h"
 #include "partition/txn/coordinator.h"
@@ -42,16 +51,20 @@ struct Pipeline {
 
   std::list<std::shared_ptr<Operation>> operations;
   absl::flat_hash_map<uint32_t, LastRun> last_runs;  // by partition; see RouterHost::LastRunOf
-  uint64_t joined = 0;                               // counts the operations
-  LastRun last_in_series;                            // by that count
-  // If the operations are the attempts of a series: the place of its first reply, whose client is
-  // the link as PeerServer names it, or 0 for another core. Then the bytes of its replies so far,
-  // and whether the other attempts have to go back, as when the sender may repeat an earlier one.
+  uint64_t joined = 0;                               // the number of the newest operation
+  // The numbers of the last operations that may have run in a series or shared transaction.
+  LastRun last_in_series;
+
+  // ---- At the receiver of a series, whose attempts are the operations.
+  // The place of the first reply. Its client is the link as PeerServer names it; 0: another core.
   ReplyAddress sender;
-  size_t reply_bytes = 0;
+  size_t reply_bytes = 0;  // of the replies so far, if they go to another node
+  // Whether the remaining attempts have to go back, as when the sender may repeat an earlier one.
   bool is_broken = false;
 
   bool is_of_peer() const { return sender.client != 0; }
+  // Walks all operations; for the simulation. REQUIRES: no function of an operation is running.
+  void CheckInvariants() const;
 };
 
 class Operation final : public Routed, public std::enable_shared_from_this<Operation> {
@@ -132,76 +145,112 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void GiveBack();
 
  private:
-  enum class State : uint8_t {
-    kQueued,       // behind an earlier operation of its connection, or paused
-    kRouted,       // in the router's lane, or at the partition to which that has sent it
-    kWaiting,      // multi-partition: for leaders, for a partition's queue, or for keys
-    kPreparing,    // for `prepare`, or until earlier operations have reached their cores
-    kDelegated,    // in a series at another core or node
-    kCoordinated,  // a member of a distributed transaction
-    kRunning,      // suspended, or its reply waits for gates
-    kAnswered,
-  };
+  friend struct Pipeline;
+  using State = OperationState;
   class Waker;
+
+  void Enter(State next) {
+    CHECK(MayFollow(state_, next));
+    state_ = next;
+  }
+  bool IsBetweenAttempts() const { return state_ == State::kQueued || state_ == State::kWaiting; }
+  // The arguments of one of the request's commands, borrowed or its own.
+  Args ArgsOf(const PeerCommand& one) const {
+    return borrowed_.empty() ? one.args.args() : borrowed_;
+  }
 
   // ---- operation.cc: order, the router, and the reply.
   void Init(Args borrowed);
   void JoinPipeline();
   void LeavePipeline();
+  // Its neighbours in the pipeline; null: there is none.
   const Operation* Previous() const;
   Operation* Next() const;
+  // Whether it may make an attempt of its own, as far as the order of its connection goes.
+  bool HasTurn() const;
+  // The part of HasTurn that doesn't depend on the map. Another thread may replace that at any
+  // moment, so a check can rely only on this part.
+  bool IsFirstOrBehindLane() const;
+  // Whether the previous operation has begun an attempt in this state, and takes this one along.
+  bool IsTakenAlong(State state) const;
   void WakeNext();
   // Whether CLIENT PAUSE has begun while it was queued behind a series.
   bool IsPaused();
-  bool IsBetweenAttempts() const { return state_ == State::kQueued || state_ == State::kWaiting; }
-  // Has Attempt called in a later task. `from`: the core whose lock this thread holds.
+  // Has Proceed called in a later task. `from`: the core whose lock this thread holds.
   void Wake(Forwarding& from);
   // Attempt, also for the operations behind this one that may follow then.
   void Proceed();
-  // Takes the next step, if there is one. May be called in any state. Only for a multi-partition
-  // request it locks cores.
+  // Takes the next step, if there is one. It may be called in any state after the start, so a
+  // wake-up too many does no harm. It locks cores only for a multi-partition request.
   void Attempt();
-  // Whether the request goes to the children of a sealed partition. Otherwise its sender does that.
+  void TrackReads();
+  // Whether the operation takes its request to the children of a sealed partition. Otherwise the
+  // request gets kReshaped, and the code that has made it sends it anew.
   bool FollowsKeys() const;
   void FollowKeys();
+  // Copies borrowed arguments into the request.
   void KeepArgs();
+  // Hands the request to the router, after `prepare`.
   void Submit();
+  // Takes the end of an attempt without an answer; see RetryState::End.
   void Retry(Attempted how, int64_t since_ms);
+  // Ends the wait for keys at that partition, in a task of its core.
+  void UnblockAt(uint32_t id, bool with_error, Found found);
+  // The partition that ends the request's wait for keys, when its time is up or the client asks.
+  uint32_t PartitionOfWait() const { return is_in_key_queues_ ? timed_at_ : request.partition; }
   // Answers when caching clients have been told of the changes in these partitions.
   void FinishAfterCaches(PeerReply result, std::vector<uint32_t> changed);
+  // Answers with an error that says that nothing was applied, if that is true of all attempts.
   void Refuse(std::string_view why);
+  // Answers. A result that comes after the reply, as after Cancel, is dropped.
   void Finish(PeerReply&& result);
   // Notes the reply in the series that this attempt is a member of.
   void NoteInSeries(const PeerReply& result);
+  // Enters kAnswered. REQUIRES: the caller holds a reference, since the pipeline's goes.
   void End();
 
   // ---- operation_multi_partition.cc: the choice among local, forwarded and distributed.
   void AttemptMultiPartition();
+  // Whether this attempt must not run any more, since its sender may have given it up.
   bool MayBeSuperseded();
+  void KeepGathered();
+  // Runs the local transaction once the connection's earlier operations have run.
+  void RunBehindEarlier();
+  // Fills `members_` and `cores_`, and `partitions` if that is empty.
   void FindPartitions();
   void ForgetPartitions();
   void AddOwnPartition();
   // A distributed attempt has found that one node has to lead. `needed`: see Coordinator::Result.
   void NeedOneNode(std::vector<uint32_t> needed);
+  // That of the first partition; see PartitionStanding::family.
   uint64_t Family() const;
+  // Whether the request can't run as a distributed transaction.
   bool NeedsOneNode() const;
   // A search outside a transaction moves no leaders. If several nodes lead, it is refused with
   // kNotColocated, and its client's node asks each of them.
   bool IsLoneSearch() const {
     return request.IsCommand() && request.commands[0].command->searches();
   }
+  // Whether a node that leads all partitions runs the request as a local transaction.
   bool MayRunLocal() const;
   bool AllHaveLeaders() const;
   bool NamesKeyWithoutLeader() const;
+  // Chooses the way of a request that can't run as a local transaction of this node.
   void GoElsewhere();
+  // Looks again in a moment, or refuses the request when its time is up.
   void WaitForLeaders();
   void Fence();
 
   // ---- operation_series.cc: attempts together with the next operations.
+  // The slot of each key that the request names.
   const std::vector<uint16_t>& Slots();
+  // Whether the request is fit for a series or a shared transaction.
+  bool IsFitToShare();
+  // The same, and the present map allows it.
   bool MayShare();
+  // Whether the previous operation may take this one along now.
   bool MayGoAlong();
-  // This operation and those behind it that fit. REQUIRES: MayShare.
+  // This operation and those behind it that fit. REQUIRES: IsFitToShare.
   Series SeriesOf(absl::FunctionRef<bool(Operation&)> fits);
   // Whether that node can run the request without a distributed transaction.
   bool RunsAt(raft::NodeId node);
@@ -212,21 +261,33 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool DelegateToLeader();
   bool Delegate(uint32_t partition, const Series& series);
   void OnDelegated(std::optional<PeerReply> result);
+  // The request may have run, which earlier ones of its series have to know before they try again.
   void NoteRunInSeries();
-  bool IsOvertaken() const;
+  bool IsOvertakenInSeries() const;
   // The partition whose leader coordinates the request while coordinators contend for slots.
   uint32_t MeetingPartition();
   void Coordinate();
+  void CoordinateAlone();
+  // This operation and those behind it that can share a distributed transaction.
+  Series SeriesToShare();
+  // Returns whether it has sent the series to the core that others contend with.
+  bool DelegateToCommonCoordinator(const Series& series);
   Coordinator::Member AsMember();
   void OnCoordinated(Coordinator::Result result);
 
   // ---- operation_local_txn.cc: an attempt under the core locks.
+  // Locks the cores of its partitions. Other threads may use this core while it waits for them, so
+  // the map and the partitions may have changed afterwards.
+  void LockCores();
   // Runs this operation, and those behind it that can run at once, too.
   void RunLocalTxns();
   // Returns whether the request has run for good. Without `may_wait` it stays queued if it can't
   // start. Adds the size of its replies to `reply_bytes`.
   bool RunLocalTxn(bool may_wait, size_t* reply_bytes);
+  // Returns whether all partitions take the request now. Otherwise it waits, or is refused.
   bool Admit(std::span<const Request> requests, bool may_wait);
+  // The error for a blocking request that an earlier attempt may have served; else empty.
+  std::string_view TakeMarks();
   void HoldAt(Partition* partition, Admission admission);
   void Block(const LocalTxn::Blocked& blocked);
   // Whether a partition has ended the wait for keys, so that OnServed follows. Locks the cores.
@@ -239,34 +300,34 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
 
   Forwarding& home_;
   RouteHost& host_;
-  State state_ = State::kQueued;
+  State state_ = State::kNew;
   bool has_scripts_ = false;
   bool was_prepared_ = false;     // `prepare` was called, which counts as the start of its wait
-  uint32_t map_epoch_ = 0;        // of the map by which it was routed
+  uint32_t map_epoch_ = 0;        // of the map by which it was submitted to the router
   Pipeline* pipeline_ = nullptr;  // null: it is in none
   std::list<std::shared_ptr<Operation>>::iterator place_;
-  uint64_t number_ = 0;  // see Pipeline::joined
+  uint64_t number_ = 0;  // its position among all that have joined the pipeline, from 1 on
 
   // ---- Of a request in a series or shared transaction.
   std::vector<uint16_t> slots_;     // see Slots
   size_t most_members_ = SIZE_MAX;  // see Coordinator::Result
   bool was_queued_ = false;         // it has waited for an earlier operation
   bool is_paused_ = false;          // it waits for EndPause
-  bool has_yielded_ = false;
+  bool has_yielded_ = false;  // see YieldsToPipeline
   bool has_delegated_ = false;  // it was the first of a series, which it is only once
 
   // ---- Of a multi-partition request, and of any attempt.
-  Args borrowed_;
-  // The objects of `partitions`, which are valid while the map has them; their cores, in order.
+  Args borrowed_;  // the command's arguments during Start; empty: the request has them
+  // The object of each of `partitions`, valid while the map has it. Empty: they are to be found.
   std::vector<Partition*> members_;
-  std::vector<uint32_t> cores_;
+  std::vector<uint32_t> cores_;  // of `members_`, in rising order, each once
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
   bool needs_one_node_ = false;  // a distributed attempt has found that
   bool has_lost_lead_ = false;   // see MayBeSuperseded
-  bool has_timer_ = false;
-  bool has_unwatched_ = false;
-  bool is_blocked_ = false;   // it is in the queues of its keys here
-  uint32_t timed_at_ = 0;     // then: the partition that ends the wait
+  bool has_timer_ = false;  // see WaitForLeaders
+  bool has_unwatched_ = false;  // a local transaction has ended its watches
+  bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `members_`
+  uint32_t timed_at_ = 0;  // then: the one that ends the wait
   std::weak_ptr<char> held_;  // lives while a partition's queue is going to wake it
   // Values that were loaded for it in one partition stay while it waits for those of the next.
   std::vector<ValuePin> kept_values_;

@@ -1,6 +1,7 @@
 // An operation's attempt as a local transaction (partition/txn/local_txn.h), under the core locks
 // of its partitions.
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -25,34 +26,49 @@ class Operation::Waker final : public KeyWaiter {
   const std::shared_ptr<Operation> operation_;
 };
 
-// Those that run in one task run under the same leaders, so none is committed without the earlier
-// ones in its partitions. The rest waits until these are answered, since one may have to run again.
+void Operation::LockCores() {
+  CHECK(!members_.empty() && members_.size() == partitions.size());
+  // All threads take the locks in this order, which prevents deadlocks.
+  CHECK(std::ranges::adjacent_find(cores_, std::greater_equal()) == cores_.end());
+  host_.LockCores(cores_);
+}
+
+// Operations that run in one task run under the same leaders, so none is committed without the
+// earlier ones in its partitions. The others wait until these are answered, since one of these may
+// have to run again.
 void Operation::RunLocalTxns() {
+  CHECK(IsFirstOrBehindLane());
   constexpr int64_t kLongestMs = 5;
   const int64_t until_ms = Next() == nullptr ? 0 : home_.NowMs() + kLongestMs;
   const bool is_first = Previous() == nullptr;
   const size_t most_bytes = is_attempt ? Pipeline::kMostReplyBytes : SIZE_MAX;
   size_t reply_bytes = 0;
-  if (!RunLocalTxn(/*may_wait=*/true, &reply_bytes) || !is_first) return;
-  for (Operation* next = Next(); next != nullptr && home_.NowMs() < until_ms; next = next->Next()) {
-    const bool may_run =
-        reply_bytes <= most_bytes && (is_attempt || next->request.IsMultiPartition()) &&
-        next->answer_gated == nullptr && next->MayGoAlong() && next->RunsAt(host_.node_id());
-    if (!may_run || !next->RunLocalTxn(/*may_wait=*/false, &reply_bytes)) return;
+  const bool has_run = RunLocalTxn(/*may_wait=*/true, &reply_bytes);
+  if (!has_run || !is_first) return;
+  for (Operation* next = Next(); next != nullptr; next = next->Next()) {
+    if (reply_bytes > most_bytes || home_.NowMs() >= until_ms) return;
+    // A client's request on one partition goes through its lane. One with `answer_gated` has no
+    // place for its reply yet.
+    const bool runs_this_way = is_attempt || next->request.IsMultiPartition();
+    if (!runs_this_way || next->answer_gated != nullptr) return;
+    if (!next->MayGoAlong() || !next->RunsAt(host_.node_id())) return;
+    CHECK(next->IsTakenAlong(State::kRunning));
+    const std::shared_ptr<Operation> kept = next->shared_from_this();  // in case it is refused
+    if (!next->RunLocalTxn(/*may_wait=*/false, &reply_bytes)) return;
   }
 }
 
 bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
-  if (may_wait) state_ = State::kWaiting;
+  CHECK(state_ == State::kQueued);
+  if (may_wait) Enter(State::kWaiting);
   std::vector<Request> requests;
   requests.reserve(request.commands.size());
   for (const PeerCommand& one : request.commands) {
-    requests.push_back({one.command, borrowed_.empty() ? one.args.args() : borrowed_, one.db});
+    requests.push_back({one.command, ArgsOf(one), one.db});
   }
-  // From here on only this thread uses the partitions. What was found out before may hold no
-  // longer, since other cores may have locked this one while it waited for theirs.
-  host_.LockCores(cores_);
-  if (!is_blocked_ && IsLate(request)) {
+  LockCores();
+  // From here on only this thread uses the partitions. Admit finds out whether they still lead.
+  if (!is_in_key_queues_ && IsLate(request)) {
     if (may_wait) GiveBack();
     return false;
   }
@@ -64,19 +80,15 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
     host_.ColocateLeaders(partitions, /*required=*/true);
   }
   retry.RenewDeadline();
-  retry.Begin(home_.NowMs(), &request);
-  if (request.in_doubt) {
-    for (Partition* const member : members_) {
-      const std::string_view why = member->waits().TakeMarked(request.author, request.waited_ms);
-      if (why.empty()) continue;
-      Refuse(why);
-      return false;
-    }
+  BeginAttempt(home_.NowMs());
+  if (const std::string_view error = TakeMarks(); !error.empty()) {
+    Refuse(error);
+    return false;
   }
   Caller caller = request.MakeCaller();
   caller.unconfirmed = reads_unconfirmed;
   caller.in_transaction = !request.IsCommand();
-  caller.retry = is_blocked_;
+  caller.retry = is_in_key_queues_;
   if (Previous() != nullptr) {
     for (const uint32_t id : partitions) home_.NoteRun(reply.client, id, writes());
   }
@@ -85,17 +97,20 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   std::vector<std::string> replies;
   const auto local_txn =
       request.IsMultiPartition() ? std::make_shared<LocalTxn>(members_, first) : nullptr;
+  CHECK(local_txn != nullptr || (is_attempt && members_.size() == 1));
   const ExecResult result =
       request.type == PeerRequestType::kCommand
           ? first->Execute(requests[0], caller, {}, &replies.emplace_back())
           : first->ExecuteTransaction(requests, caller, request.watched, &replies, local_txn);
   kept_values_.clear();
   if (result.blocked) {
+    CHECK(blocks() && local_txn != nullptr);
     Block(local_txn->TakeBlocked());
     return false;
   }
   LeaveKeyQueues();
-  if (!is_attempt && !std::exchange(has_unwatched_, true)) {
+  if (!is_attempt && !has_unwatched_) {
+    has_unwatched_ = true;
     for (const WatchedKey& key : request.watched) {
       local_txn->Of(KeySlot(key.key))->Unwatch(key.db, key.key);
     }
@@ -104,14 +119,23 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
     AwaitRun(first);
     return false;
   }
-  state_ = State::kRunning;
+  Enter(State::kRunning);
   if (!is_pipelined) LeavePipeline();  // it won't run again
   for (const std::string& one : replies) *reply_bytes += one.size();
   OnRun(first, /*is_home=*/true, result, std::move(replies));
-  return result.is_write || !request.once.has_value();  // see EndsSeries
+  // A request with ONCE that has written nothing has no receipt, and may be repeated (EndsSeries).
+  return result.is_write || !request.once.has_value();
 }
 
-// Returns whether all partitions take the request now. Otherwise it waits, or is refused.
+std::string_view Operation::TakeMarks() {
+  if (!request.in_doubt) return {};
+  for (Partition* const member : members_) {
+    const std::string_view error = member->waits().TakeMarked(request.author, request.waited_ms);
+    if (!error.empty()) return error;
+  }
+  return {};
+}
+
 bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
   // A partition may be kept free for an earlier request, with others of this client behind that.
   const Origin origin{{reply.core, reply.client, 0},
@@ -129,10 +153,11 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
       HoldAt(member, std::move(admission));
       return false;
     }
-    // A backup has to see all of a transaction or nothing, and a busy script refuses no request
-    // that waits already.
-    if (!admission.runs() || !member->ready() || member->apply_queue().holds_commits() ||
-        (is_blocked_ && member->runs().runs_alone())) {
+    // A backup has to see all of a transaction or nothing.
+    const bool is_being_cut = member->apply_queue().holds_commits();
+    // A busy script would refuse the request, which it mustn't if that waits for keys already.
+    const bool waits_for_script = is_in_key_queues_ && member->runs().runs_alone();
+    if (!admission.runs() || !member->ready() || is_being_cut || waits_for_script) {
       if (may_wait) WaitForLeaders();
       return false;
     }
@@ -145,7 +170,9 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
 }
 
 void Operation::HoldAt(Partition* partition, Admission admission) {
-  // Each key that wakes the operation meanwhile would have the partition kept free once more.
+  CHECK(state_ == State::kWaiting);
+  // One place in a queue is enough. Otherwise each key that wakes the operation meanwhile would
+  // have the partition kept free once more.
   if (!held_.expired()) return;
   KeepArgs();
   partition->values().Pin(admission.missing, &kept_values_);
@@ -168,6 +195,7 @@ void Operation::HoldAt(Partition* partition, Admission admission) {
 // The request waits for each key in that key's partition. One of these also ends the wait when its
 // time is up, or when the client wants that: the first, or with ONCE the one that keeps the reply.
 void Operation::Block(const LocalTxn::Blocked& blocked) {
+  CHECK(state_ == State::kWaiting);
   KeepArgs();
   retry.NoteBlocked();
   const Wait& wait = blocked.wait;
@@ -177,7 +205,7 @@ void Operation::Block(const LocalTxn::Blocked& blocked) {
   }
   // When a key has another type than the request takes, it may be right for those behind it.
   for (Partition* const member : members_) {
-    if (is_blocked_) member->waits().ServeBehind(reply, wait.in_line);
+    if (is_in_key_queues_) member->waits().ServeBehind(reply, wait.in_line);
   }
   std::vector<Partition*> members = members_;
   std::stable_partition(members.begin(), members.end(), [this](Partition* member) {
@@ -195,7 +223,8 @@ void Operation::Block(const LocalTxn::Blocked& blocked) {
       member->waits().NoteDue(one.db, due);
       continue;
     }
-    if (!std::exchange(is_blocked_, true)) {
+    if (!is_in_key_queues_) {
+      is_in_key_queues_ = true;
       timed_at_ = member->id();
       entry.once = request.once;
       // When its node asks again, that attempt takes the place of this one (TakeMarked).
@@ -221,21 +250,25 @@ void Operation::Block(const LocalTxn::Blocked& blocked) {
 }
 
 bool Operation::NoticeEndOfWait() {
-  if (!is_blocked_) return false;
-  host_.LockCores(cores_);
+  if (!is_in_key_queues_) return false;
+  LockCores();
   const auto at =
       static_cast<size_t>(std::ranges::find(partitions, timed_at_) - partitions.begin());
-  if (!host_.map().Find(timed_at_) || members_[at]->waits().IsWaiting(reply)) return false;
+  CHECK(at < members_.size());
+  // A partition that a split has taken off the map ends no wait. The request follows its keys.
+  if (host_.map().Find(timed_at_) == nullptr) return false;
+  if (members_[at]->waits().IsWaiting(reply)) return false;
   LeaveKeyQueues();
-  state_ = State::kRunning;
+  Enter(State::kRunning);
   return true;
 }
 
 void Operation::LeaveKeyQueues() {
-  if (!std::exchange(is_blocked_, false)) return;
-  host_.LockCores(cores_);
+  if (!is_in_key_queues_) return;
+  is_in_key_queues_ = false;
+  LockCores();
   for (size_t i = 0; i < members_.size(); ++i) {
-    // Nothing tells it of the end of a partition in which it waits for no key.
+    // A partition in which it waits for no key may have gone without waking it.
     if (host_.map().Find(partitions[i]) != nullptr) members_[i]->waits().EndWait(reply);
   }
 }
@@ -243,7 +276,7 @@ void Operation::LeaveKeyQueues() {
 // ---- The result
 
 void Operation::AwaitRun(Partition* first) {
-  state_ = State::kRunning;
+  Enter(State::kRunning);
   if (pipeline_ == nullptr) JoinPipeline();
   first->runs().WhenOver([self = shared_from_this(), first](const ExecResult& result,
                                                             std::vector<std::string> replies) {
@@ -263,9 +296,11 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
       self->Retry(Attempted::kNotRun, self->home_.NowMs());
     });
   }
-  // A gate that is lost would say nothing of an earlier attempt.
-  if (is_home && answer_gated != nullptr && !result.may_repeat && !retry.may_have_run()) {
+  // Only Finish can correct a reply for an earlier attempt that may have run.
+  const bool is_last_word = !result.may_repeat && !retry.may_have_run();
+  if (is_home && is_last_word && answer_gated != nullptr) {
     if (is_answered()) return;
+    CHECK(state_ == State::kRunning);
     End();
     answer_gated(first, result, std::move(replies));
     if (holds_client) host_.Release(reply.client);
@@ -273,7 +308,8 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
   }
   auto take = [self = shared_from_this(), may_repeat = result.may_repeat, wrote = result.is_write,
                outcome = OutcomeOf(result, std::move(replies))](std::string_view lost) mutable {
-    if (self->is_attempt && (may_repeat || (!lost.empty() && !wrote))) {
+    const bool is_lost_read = !lost.empty() && !wrote;
+    if (self->is_attempt && (may_repeat || is_lost_read)) {
       self->Finish(PeerReply::NotColocated());
     } else if (may_repeat) {
       self->Retry(Attempted::kNotRun, self->home_.NowMs());

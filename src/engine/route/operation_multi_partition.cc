@@ -8,6 +8,7 @@
 //
 // The attempts of a series take this way even if they have only one partition.
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -21,34 +22,44 @@
 namespace holdfast::engine {
 
 void Operation::AttemptMultiPartition() {
-  // With borrowed arguments it has just been let through.
-  if (borrowed_.empty()) {
+  // Arguments are borrowed only during Start, when the dispatcher has just let the request through.
+  const bool is_fresh = !borrowed_.empty();
+  if (!is_fresh) {
     if (const std::string why = host_.WhyRevoked(request); !why.empty()) return Refuse(why);
     if (retry.may_have_run() && !retry.MayBegin(home_.NowMs())) return Refuse(kTryAgain);
     if (MayBeSuperseded() || (pipeline_ != nullptr && pipeline_->is_broken)) return GiveBack();
   }
   const SlotMap& map = host_.map();
   if (!std::ranges::all_of(partitions, [&map](uint32_t id) { return map.Serves(id); })) {
+    // One of its partitions has been split or merged.
     if (is_attempt && blocks()) return GiveBack();
     ForgetPartitions();
     needs_one_node_ = false;  // it finds out anew, and for which partitions
   }
   if (members_.empty()) FindPartitions();
   if (!request.IsMultiPartition() && !RunsAt(host_.node_id())) return GiveBack();
-  if (Family() == PartitionStanding::kGathered && !IsLoneSearch()) {
-    // With older nodes a distributed transaction can't wait for keys of a database in memory.
-    const bool waits_in_memory =
-        blocks() && !home_.core().AllRead(kProtocolWithSharedTxns) &&
-        (members_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
-    // The partitions stay gathered only while requests ask for that.
-    if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partitions, /*required=*/true);
-  }
+  if (Family() == PartitionStanding::kGathered && !IsLoneSearch()) KeepGathered();
   if (!home_.LeadsAll(partitions) || !MayRunLocal()) return GoElsewhere();
+  // Requests that the router still has for these partitions came earlier, and have to run first.
   const Router& router = home_.router();
   const auto is_busy = [&router](uint32_t id) { return router.busy(id); };
   if (!router.idle() && std::ranges::any_of(partitions, is_busy)) return WaitForLeaders();
-  if (Previous() == nullptr) return RunLocalTxns();
-  // Earlier operations have to run first. One that is sent again after a fence has a new epoch.
+  Previous() == nullptr ? RunLocalTxns() : RunBehindEarlier();
+}
+
+// The partitions stay gathered only while requests ask for that.
+void Operation::KeepGathered() {
+  // With older nodes a distributed transaction can't wait for keys of a database in memory.
+  const bool waits_in_memory =
+      blocks() && !home_.core().AllRead(kProtocolWithSharedTxns) &&
+      (members_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
+  if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partitions, /*required=*/true);
+}
+
+void Operation::RunBehindEarlier() {
+  const Router& router = home_.router();
+  // An earlier request that is sent again after the fence begins a new epoch of its lane, and
+  // needs another fence.
   uint64_t epochs = 0;
   for (const uint32_t id : partitions) epochs += router.epoch(id);
   if (epochs == fenced_epochs_) return RunLocalTxns();
@@ -61,7 +72,9 @@ void Operation::AttemptMultiPartition() {
 // writes of its client may run. The sender may also repeat it elsewhere, and from the time at which
 // that receipt may have ended, nothing would keep this one from running as well.
 bool Operation::MayBeSuperseded() {
-  if (!is_attempt || !(writes() || request.once.has_value()) || blocks()) return false;
+  // A blocking attempt is protected by its mark, and a late read does no harm.
+  if (!is_attempt || blocks()) return false;
+  if (!writes() && !request.once.has_value()) return false;
   if (cancel.has_value() || IsLate(request)) return true;
   const bool serves = host_.map().Serves(request.partition);
   // It may have been on its way for any time, as when this node was frozen.
@@ -72,16 +85,23 @@ bool Operation::MayBeSuperseded() {
 }
 
 void Operation::FindPartitions() {
+  CHECK(members_.empty() && !is_in_key_queues_);
+  CHECK(request.IsMultiPartition() || is_attempt);
   if (partitions.empty()) {
     KeepArgs();
-    partitions = request.IsMultiPartition() || Slots().empty()
-                     ? PartitionsOf(host_.map(), host_.wide_scripts(), request)
-                     : PartitionsOfSlots(host_.map(), Slots());
+    // An attempt on one partition goes by its declared keys, also if it runs a script.
+    const bool goes_by_slots = !request.IsMultiPartition() && !Slots().empty();
+    partitions = goes_by_slots ? PartitionsOfSlots(host_.map(), Slots())
+                               : PartitionsOf(host_.map(), host_.wide_scripts(), request);
   }
-  // One that waits would depend on that partition for as long, whatever keeps it busy later.
-  // One that gathers would have it copied.
-  if (request.IsMultiPartition() && !blocks() && (Family() == 0 || !NeedsOneNode()))
-    AddOwnPartition();
+  // A partition of this core is added so that the commands can run here. A blocking request gets
+  // none, since it would depend on that partition during its whole wait. Nor does a request that
+  // gathers its partitions at one node, which would copy it.
+  if (request.IsMultiPartition() && !blocks()) {
+    const bool gathers = Family() != 0 && NeedsOneNode();
+    if (!gathers) AddOwnPartition();
+  }
+  CHECK(std::ranges::adjacent_find(partitions, std::greater_equal()) == partitions.end());
   kept_values_.clear();
   cores_.clear();
   fenced_epochs_ = 0;
@@ -124,8 +144,8 @@ void Operation::NeedOneNode(std::vector<uint32_t> needed) {
   FindPartitions();
 }
 
-// One of this core's partitions runs the commands, if need be without having a key of them. It is
-// added unless it would make the request a distributed transaction.
+// The partition that runs the commands needn't have a key of them. It must have the leader and the
+// voters of the others, or it would make the request a distributed transaction.
 void Operation::AddOwnPartition() {
   const SlotMap& map = host_.map();
   const auto is_own = [&](uint32_t id) { return map.Get(id).core == reply.core; };
@@ -159,12 +179,13 @@ bool Operation::NeedsOneNode() const {
 // blocking request is sent can't find that out.
 bool Operation::MayRunLocal() const {
   const uint64_t family = Family();
-  if (family == 0 || partitions.size() == 1 || (!blocks() && NeedsOneNode())) return true;
+  if (family == 0 || partitions.size() == 1) return true;
+  if (!blocks() && NeedsOneNode()) return true;
   const auto is_alike = [&](uint32_t id) {
     return host_.map().Get(id).standing->family() == family;
   };
-  return std::ranges::all_of(partitions, is_alike) &&
-         (family != PartitionStanding::kGathered || blocks());
+  if (!std::ranges::all_of(partitions, is_alike)) return false;
+  return family != PartitionStanding::kGathered || blocks();
 }
 
 bool Operation::AllHaveLeaders() const { return HaveLeaders(host_.map(), partitions); }
@@ -201,24 +222,28 @@ void Operation::GoElsewhere() {
   if (coming == Colocation::kTooLarge) return Refuse(kTooMuchToBorrow);
   const bool is_distributed = coming == Colocation::kNo && !NamesKeyWithoutLeader();
   const bool is_forwarded = is_colocated && leader != raft::kNoNode && leader != host_.node_id();
-  if (!(is_forwarded || is_distributed) || !host_.in_cluster()) return WaitForLeaders();
-  // The coordinator of a blocking request is at its client's node, which may have to end it.
+  const bool has_way = host_.in_cluster() && (is_forwarded || is_distributed);
+  if (!has_way) return WaitForLeaders();
+  // Only the client's node forwards a request. It also coordinates a blocking one, since it may
+  // have to end it.
   if (is_attempt && (is_forwarded || blocks())) return GiveBack();
   LeaveKeyQueues();
   if (Previous() != nullptr) return;  // it stays queued
   if (is_distributed) return Coordinate();
   request.partition = partitions.front();
-  if (blocks() || !DelegateToLeader()) Submit();
+  if (!blocks() && DelegateToLeader()) return;
+  Submit();
 }
 
 void Operation::WaitForLeaders() {
   constexpr uint64_t kLookAgainMs = 5;
-  state_ = State::kWaiting;
+  Enter(State::kWaiting);
   if (has_timer_) return;
-  // One that waits for keys may wait for this as well, as long as its partitions have leaders.
-  if (is_blocked_ && AllHaveLeaders()) retry.RenewDeadline();
-  if (retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs()) &&
-      (is_blocked_ || !home_.core().draining())) {
+  // A request that waits for keys has no deadline, as long as its partitions have leaders.
+  if (is_in_key_queues_ && AllHaveLeaders()) retry.RenewDeadline();
+  const bool has_time = retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs());
+  const bool holds_up_shutdown = home_.core().draining() && !is_in_key_queues_;
+  if (has_time && !holds_up_shutdown) {
     has_timer_ = true;
     return host_.RunAfter(kLookAgainMs, [self = shared_from_this()] {
       self->has_timer_ = false;
@@ -233,9 +258,11 @@ void Operation::WaitForLeaders() {
 }
 
 void Operation::GiveBack() {
-  if (!IsBetweenAttempts() || NoticeEndOfWait()) return;
+  CHECK(is_attempt);
+  if (!IsBetweenAttempts()) return;
+  if (NoticeEndOfWait()) return;
   PeerReply back = PeerReply::NotColocated();
-  back.executed = !is_blocked_;
+  back.executed = !is_in_key_queues_;
   LeaveKeyQueues();
   Finish(std::move(back));
 }
@@ -243,13 +270,15 @@ void Operation::GiveBack() {
 // Earlier operations may still be on their way to other cores. They have run, or are in their
 // partitions' queues, when a message has gone there and back.
 void Operation::Fence() {
-  state_ = State::kPreparing;
+  CHECK(!cores_.empty());
+  Enter(State::kPreparing);
   const auto missing = std::make_shared<size_t>(cores_.size());
   for (const uint32_t core : cores_) {
     host_.Post(core,
                [&there = host_.ForwardingOf(core).host(), self = shared_from_this(), missing] {
                  there.Post(self->reply.core, [self, missing] {
-                   if (--*missing == 0) self->OnPrepared();
+                   --*missing;
+                   if (*missing == 0) self->OnPrepared();
                  });
                });
   }

@@ -31,26 +31,37 @@ const std::vector<uint16_t>& Operation::Slots() {
   return slots_;
 }
 
-bool Operation::MayShare() {
-  // Without a receipt, only the router's checks make a repetition safe.
-  const bool is_repeatable = retry.kind().repeat_for_ms > 0 && !retry.kind().has_receipt;
-  // The watches of a transaction on one partition are counted for the link of its lane.
-  const bool needs_lane =
-      !request.IsMultiPartition() && (is_repeatable || !request.watched.empty() ||
-                                      (!is_attempt && !host_.map().Serves(request.partition)));
-  return !blocks() && !needs_lane && most_members_ > 1 && prepare == nullptr &&
-         home_.core().AllRead(kProtocolWithSharedTxns) && MayShareTxn(request) &&
-         request.MemoryBytes() <= TxnQueue::kMostBytes && !Slots().empty() &&
-         Slots().size() <= TxnQueue::kMostKeys;
+bool Operation::IsFitToShare() {
+  if (blocks() || prepare != nullptr || most_members_ <= 1) return false;
+  if (!request.IsMultiPartition()) {
+    // Without a receipt, only the router's checks make a repetition safe.
+    if (retry.kind().repeat_for_ms > 0 && !retry.kind().has_receipt) return false;
+    // The watches of a transaction on one partition are counted for the link of its lane.
+    if (!request.watched.empty()) return false;
+  }
+  if (!home_.core().AllRead(kProtocolWithSharedTxns) || !MayShareTxn(request)) return false;
+  if (request.MemoryBytes() > TxnQueue::kMostBytes) return false;
+  return !Slots().empty() && Slots().size() <= TxnQueue::kMostKeys;
 }
 
+bool Operation::MayShare() {
+  // A request on a sealed partition needs its lane, which passes it on to the children.
+  const bool has_lane = !request.IsMultiPartition() && !is_attempt;
+  if (has_lane && !host_.map().Serves(request.partition)) return false;
+  return IsFitToShare();
+}
+
+// These are the reasons for which an attempt of its own would wait or be refused, too.
 bool Operation::MayGoAlong() {
-  return is_pipelined && state_ == State::kQueued && !cancel.has_value() && !IsPaused() &&
-         !IsOvertaken() && (!retry.may_have_run() || retry.MayBegin(home_.NowMs())) && MayShare() &&
-         host_.WhyRevoked(request).empty() && !MayBeSuperseded();
+  if (!is_pipelined || state_ != State::kQueued || cancel.has_value()) return false;
+  if (IsPaused() || IsOvertakenInSeries()) return false;
+  if (retry.may_have_run() && !retry.MayBegin(home_.NowMs())) return false;
+  return MayShare() && host_.WhyRevoked(request).empty() && !MayBeSuperseded();
 }
 
 Operation::Series Operation::SeriesOf(absl::FunctionRef<bool(Operation&)> fits) {
+  CHECK(IsFitToShare());
+  CHECK(state_ == State::kQueued && Previous() == nullptr);
   Series series{shared_from_this()};
   size_t keys = Slots().size();
   size_t size = request.MemoryBytes();
@@ -59,10 +70,9 @@ Operation::Series Operation::SeriesOf(absl::FunctionRef<bool(Operation&)> fits) 
     keys += next->Slots().size();
     size += next->request.MemoryBytes();
     most = std::min(most, next->most_members_);
-    if (series.size() >= most || keys > TxnQueue::kMostKeys || size > TxnQueue::kMostBytes ||
-        !fits(*next)) {
-      break;
-    }
+    const bool is_full =
+        series.size() >= most || keys > TxnQueue::kMostKeys || size > TxnQueue::kMostBytes;
+    if (is_full || !fits(*next)) break;
     series.push_back(next->shared_from_this());
   }
   // Plain commands at the end cost less in their lanes.
@@ -76,24 +86,28 @@ bool Operation::RunsAt(raft::NodeId node) {
     return map.Serves(id) && map.Get(id).standing->leader() == node;
   };
   if (!request.IsMultiPartition() && !is_attempt) return is_there(request.partition);
-  if (!std::ranges::all_of(Slots(), [&](uint16_t slot) { return is_there(map.OfSlot(slot).id); }) ||
-      !std::ranges::all_of(partitions, is_there)) {
-    return false;
-  }
+  const auto is_slot_there = [&](uint16_t slot) { return is_there(map.OfSlot(slot).id); };
+  if (!std::ranges::all_of(Slots(), is_slot_there)) return false;
+  // FindPartitions needs partitions that still serve, and may add further ones.
+  if (!std::ranges::all_of(partitions, is_there)) return false;
   if (members_.empty()) FindPartitions();
-  return std::ranges::all_of(partitions, is_there) && MayRunLocal() &&
-         (request.IsMultiPartition() || partitions.size() == 1);
+  if (!std::ranges::all_of(partitions, is_there) || !MayRunLocal()) return false;
+  // The keys of an attempt on one partition may have been split since it was sent.
+  return request.IsMultiPartition() || partitions.size() == 1;
 }
 
 bool Operation::LetsClientGoOn() {
-  // What runs here has to wait only briefly, and the next requests are cheaper if they run at once.
-  return is_pipelined && state_ != State::kRunning && !(StopsOthers() && RunsAt(host_.node_id()));
+  CHECK(state_ != State::kNew && !is_answered());
+  if (!is_pipelined || state_ == State::kRunning) return false;
+  // A request that runs on this node waits only briefly, and the next ones are cheaper if they run
+  // at once than if they queue behind it.
+  return !StopsOthers() || !RunsAt(host_.node_id());
 }
 
 bool Operation::YieldsToPipeline() {
-  if (!is_pipelined || is_attempt || Next() != nullptr || std::exchange(has_yielded_, true)) {
-    return false;
-  }
+  const bool may_get_followers = is_pipelined && !is_attempt && Next() == nullptr;
+  if (!may_get_followers || has_yielded_) return false;
+  has_yielded_ = true;
   Wake(home_);
   return true;
 }
@@ -110,6 +124,8 @@ bool Operation::DelegateToLeader() {
 }
 
 bool Operation::Delegate(uint32_t partition, const Series& series) {
+  CHECK_MSG(!is_attempt, "only the client's node sends a request on");
+  CHECK(borrowed_.empty() && !has_delegated_);
   const int64_t now_ms = home_.NowMs();
   std::vector<Delegations::Member> members;
   members.reserve(series.size());
@@ -124,7 +140,7 @@ bool Operation::Delegate(uint32_t partition, const Series& series) {
       }
       size += one->request.MemoryBytes();
     }
-    one->retry.Begin(now_ms, &one->request);
+    one->BeginAttempt(now_ms);
     members.push_back({&one->request, [one](std::optional<PeerReply> result) {
                          one->OnDelegated(std::move(result));
                        }});
@@ -132,11 +148,16 @@ bool Operation::Delegate(uint32_t partition, const Series& series) {
   const size_t count = members.size();
   has_delegated_ = true;
   if (!home_.delegations().Send(partition, reply.client, std::move(members))) return false;
-  for (size_t i = 0; i < count; ++i) series[i]->state_ = State::kDelegated;
+  for (size_t i = 0; i < count; ++i) {
+    Operation& one = *series[i];
+    CHECK(one.Previous() == nullptr || one.IsTakenAlong(State::kDelegated));
+    one.Enter(State::kDelegated);
+  }
   return true;
 }
 
 void Operation::OnDelegated(std::optional<PeerReply> result) {
+  CHECK(state_ == State::kDelegated);
   const std::optional<Attempted> how =
       result.has_value() ? AttemptedInSeries(*result) : Attempted::kLost;
   if (how.has_value()) {
@@ -152,25 +173,23 @@ void Operation::OnDelegated(std::optional<PeerReply> result) {
 
 void Operation::NoteInSeries(const PeerReply& result) {
   if (pipeline_->is_of_peer()) pipeline_->reply_bytes += result.ReplyBytes();
-  pipeline_->is_broken |=
-      EndsSeries(retry.kind(), result) || pipeline_->reply_bytes > Pipeline::kMostReplyBytes;
+  const bool is_full = pipeline_->reply_bytes > Pipeline::kMostReplyBytes;
+  if (is_full || EndsSeries(retry.kind(), result)) pipeline_->is_broken = true;
 }
 
 void Operation::NoteRunInSeries() {
   if (pipeline_ != nullptr) pipeline_->last_in_series.Note(number_, writes());
 }
 
-// As Router::IsOvertaken.
-bool Operation::IsOvertaken() const {
-  if (pipeline_ == nullptr || retry.may_have_run()) return false;
-  const LastRun& last = pipeline_->last_in_series;
-  return (writes() ? last.write : last.any) > number_;
+bool Operation::IsOvertakenInSeries() const {
+  return pipeline_ != nullptr && IsOvertaken(number_, pipeline_->last_in_series);
 }
 
 // ---- A distributed transaction
 
-// One of the request's own, so that it depends on no further node. Requests with scattered keys
-// differ in their partitions, but most of them have one at the same core.
+// It is one of the request's own partitions, so that the request depends on no further node.
+// Requests with scattered keys differ in their partitions, but most of them have one at the same
+// core.
 uint32_t Operation::MeetingPartition() {
   const SlotMap& map = host_.map();
   return std::ranges::min(PartitionsOfSlots(map, Slots()), {}, [&map](uint32_t id) {
@@ -179,49 +198,66 @@ uint32_t Operation::MeetingPartition() {
 }
 
 void Operation::Coordinate() {
-  if (!MayShare()) {
-    std::vector<Coordinator::Member> members;
-    members.push_back(AsMember());
-    const std::shared_ptr<Coordinator> coordinator = home_.NewCoordinator(std::move(members), {});
-    coordinator_ = coordinator;
-    return coordinator->Start();
-  }
+  if (!MayShare()) return CoordinateAlone();
   if (YieldsToPipeline()) return;
-  TxnQueue& queue = home_.txn_queue();
-  const SlotMap& map = host_.map();
-  const auto is_stalled = [&queue](uint16_t slot) { return queue.stalled_slots()[slot]; };
-  const bool needs_stalled = std::ranges::any_of(Slots(), is_stalled);
-  const Series series = SeriesOf([&](Operation& next) {
-    const auto holds_up = [&](uint16_t slot) {
-      return map.OfSlot(slot).standing->leader() == raft::kNoNode ||
-             (!needs_stalled && is_stalled(slot));
-    };
-    return !next.needs_one_node_ && std::ranges::none_of(next.Slots(), holds_up) &&
-           (next.request.IsMultiPartition() || std::ranges::all_of(next.request.commands, IsLight));
-  });
+  const Series series = SeriesToShare();
   const bool some_write = std::ranges::any_of(series, &Operation::writes);
-  // Batches of several coordinators would take turns. But another node wouldn't hold the reply back
-  // for this one's caching clients.
-  if (some_write && !is_attempt && !has_delegated_ && queue.PrefersCommonCoordinator()) {
-    const uint32_t id = MeetingPartition();
-    const bool is_elsewhere =
-        home_.Leads(id) ? map.Get(id).core != reply.core : !host_.has_caching_clients();
-    if (is_elsewhere && Delegate(id, series)) return;
+  // The batches of several coordinators would take turns at the same slots.
+  const bool may_delegate = some_write && !is_attempt && !has_delegated_;
+  if (may_delegate && home_.txn_queue().PrefersCommonCoordinator()) {
+    if (DelegateToCommonCoordinator(series)) return;
+    // Delegate has failed. It may have refused a member, or have added the texts of scripts, so
+    // that the series has to be chosen anew.
+    if (has_delegated_) return Coordinate();
   }
   std::vector<Coordinator::Member> members;
   members.reserve(series.size());
   size_t most = TxnQueue::kMostMembers;
   for (const std::shared_ptr<Operation>& one : series) {
-    if (one->is_answered()) break;  // by Delegate
     most = std::min(most, one->most_members_);
     members.push_back(one->AsMember());
   }
-  queue.Add(std::move(members), most, some_write);
+  home_.txn_queue().Add(std::move(members), most, some_write);
+}
+
+void Operation::CoordinateAlone() {
+  std::vector<Coordinator::Member> members;
+  members.push_back(AsMember());
+  const std::shared_ptr<Coordinator> coordinator = home_.NewCoordinator(std::move(members), {});
+  coordinator_ = coordinator;
+  coordinator->Start();
+}
+
+Operation::Series Operation::SeriesToShare() {
+  const SlotMap& map = host_.map();
+  const SlotSet& stalled = home_.txn_queue().stalled_slots();
+  const auto is_stalled = [&stalled](uint16_t slot) { return stalled[slot]; };
+  const bool needs_stalled = std::ranges::any_of(Slots(), is_stalled);
+  const auto holds_up = [&](uint16_t slot) {
+    const bool has_leader = map.OfSlot(slot).standing->leader() != raft::kNoNode;
+    return !has_leader || (!needs_stalled && is_stalled(slot));
+  };
+  return SeriesOf([&holds_up](Operation& next) {
+    if (next.needs_one_node_ || std::ranges::any_of(next.Slots(), holds_up)) return false;
+    return next.request.IsMultiPartition() || std::ranges::all_of(next.request.commands, IsLight);
+  });
+}
+
+bool Operation::DelegateToCommonCoordinator(const Series& series) {
+  const uint32_t id = MeetingPartition();
+  if (home_.Leads(id)) {
+    if (host_.map().Get(id).core == reply.core) return false;  // this core is the common one
+  } else if (host_.has_caching_clients()) {
+    return false;  // another node wouldn't hold the reply back for them
+  }
+  return Delegate(id, series);
 }
 
 Coordinator::Member Operation::AsMember() {
-  state_ = State::kCoordinated;
-  retry.Begin(home_.NowMs(), &request);
+  CHECK(Previous() == nullptr || IsTakenAlong(State::kCoordinated));
+  CHECK(borrowed_.empty() && !is_in_key_queues_);
+  Enter(State::kCoordinated);
+  BeginAttempt(home_.NowMs());
   return {.request = {shared_from_this(), &request},
           .slots = slots_,
           .why_refused =
@@ -234,6 +270,9 @@ Coordinator::Member Operation::AsMember() {
 }
 
 void Operation::OnCoordinated(Coordinator::Result result) {
+  // Only a blocking request is answered during its attempt, when its client has gone.
+  CHECK(state_ == State::kCoordinated || (is_answered() && blocks()));
+  if (is_answered()) return;
   if (result.needs_one_node) NeedOneNode(std::move(result.needed));
   if (result.has_blocked) retry.NoteBlocked();
   if (result.lost_commit_ms != 0) {
@@ -242,11 +281,11 @@ void Operation::OnCoordinated(Coordinator::Result result) {
   }
   if (result.most_members != 0) {
     most_members_ = std::min(most_members_, result.most_members);
-    state_ = State::kQueued;
+    Enter(State::kQueued);
     return Wake(home_);
   }
   if (result.reply.IsNotColocated()) {
-    // One that has waited for keys in an earlier attempt goes on waiting.
+    // A request that has waited for keys in an earlier attempt goes on waiting.
     if (request.has_waited) retry.RenewDeadline();
     return Retry(Attempted::kNotRun, home_.NowMs());
   }

@@ -13,6 +13,18 @@
 
 namespace holdfast::engine {
 
+// The places of a connection's last requests that may have run, in an order in which later requests
+// have higher numbers; 0: none.
+struct LastRun {
+  uint64_t write = 0;
+  uint64_t any = 0;
+
+  void Note(uint64_t place, bool writes) {
+    if (place > any) any = place;
+    if (writes && place > write) write = place;
+  }
+};
+
 // Belongs to its client's core. While another core runs an attempt, only that one uses `request`.
 struct Routed {
   PeerRequest request;
@@ -21,32 +33,27 @@ struct Routed {
   // node itself asks.
   ReplyAddress reply;
   std::optional<PeerCancelMode> cancel;  // set once the client has asked for the request to end
-  bool has_given_up = false;
+  bool has_given_up = false;             // its reply is that of GiveUp
 
   // ---- The router's.
   int64_t deadline_ms = 0;  // held no longer than that; the time that it is outstanding is added
-  size_t bytes = 0;
+  size_t bytes = 0;  // what it counts in the load of its lane
   uint64_t link = 0;  // where it was sent; 0: nowhere
 
   bool writes() const { return retry.kind().writes; }
   bool blocks() const { return retry.kind().blocks; }
 
+  // Notes that an attempt begins; see RetryState::Begin.
+  void BeginAttempt(int64_t now_ms);
+  // Whether the request has changed nothing so far, and may not run any more: it would run behind a
+  // later write of its connection, or see a newer state than a later read has. `place`: its own
+  // number in the order that `last` goes by.
+  bool IsOvertaken(uint64_t place, const LastRun& last) const;
   // Takes an attempt that ended without an answer; see RetryState::End. Returns the request's
   // reply, or nothing if it is to run again.
   std::optional<PeerReply> OnBack(Attempted how, int64_t now_ms, int64_t since_ms);
   // The reply of a request that ends between two attempts. REQUIRES: `cancel`.
   PeerReply GiveUp();
-};
-
-// The ids of a connection's last requests that may have run in a partition; 0: none.
-struct LastRun {
-  uint64_t write = 0;
-  uint64_t any = 0;
-
-  void Note(uint64_t id, bool writes) {
-    if (id > any) any = id;
-    if (writes && id > write) write = id;
-  }
 };
 
 using RoutedRequests = std::deque<std::shared_ptr<Routed>>;

@@ -118,7 +118,7 @@ void Router::Submit(std::shared_ptr<Routed> routed) {
 void Router::Depart(Lane* lane, Routed* routed, int64_t now_ms) {
   routed->request.id = next_id_++;
   routed->request.epoch = lane->epoch;
-  routed->retry.Begin(now_ms, &routed->request);
+  routed->BeginAttempt(now_ms);
   if (routed->blocks() && routed->writes()) {
     routed->request.author = MarkOf(host_->AuthorNode(), routed->reply);
   }
@@ -308,10 +308,8 @@ void Router::NoteExecuted(const Routed& routed) {
 }
 
 bool Router::IsOvertaken(const Routed& routed) const {
-  if (routed.blocks() || routed.retry.may_have_run()) return false;
   const LastRun* const last = host_->LastRunOf(routed);
-  const bool reads = !routed.writes() && !routed.request.commands.empty();
-  return last != nullptr && (reads ? last->any : last->write) > routed.request.id;
+  return last != nullptr && routed.IsOvertaken(routed.request.id, *last);
 }
 
 void Router::BringBack(std::shared_ptr<Routed> routed, Attempted how) {

@@ -234,8 +234,7 @@ class Router {
   void Refuse(std::shared_ptr<Routed> routed, std::string_view why);
   // The leader that had the lane's requests is gone, or was given up.
   void LoseAll(uint32_t partition);
-  // It has changed nothing, and would run behind a later write of its client if it were repeated.
-  // Or it reads, and would see a newer state than a later read has.
+  // Routed::IsOvertaken, among the connection's requests to this partition.
   bool IsOvertaken(const Routed& routed) const;
   // Keeps the request for the next epoch, or finishes it.
   void BringBack(std::shared_ptr<Routed> routed, Attempted how);

@@ -62,7 +62,7 @@ class RouterModel final : public RouterHost {
   // `began_ms`: when the client asked, if that was earlier.
   void Submit(const std::string& name, int64_t began_ms = 0) {
     auto routed = std::make_shared<Routed>();
-    static const Command kAny;
+    static const Command kAny{.safe_to_repeat_ms = [](Args) { return kAlwaysSafeMs; }};
     PeerCommand command;
     command.command = &kAny;
     const std::string_view word = name;

@@ -1,0 +1,50 @@
+// The states of an Operation (engine/route/operation.h), and the steps between them.
+// dispatch/README.md has the diagram.
+#pragma once
+
+#include <cstdint>
+
+namespace holdfast::engine {
+
+enum class OperationState : uint8_t {
+  kNew,  // not started
+
+  // ---- Between attempts. Each attempt is chosen in kQueued.
+  kQueued,     // behind an earlier operation of its connection, paused, or about to be woken
+  kWaiting,    // for leaders, for a partition's queue, or for keys of several partitions
+  kPreparing,  // for its arguments, or until earlier operations have reached their cores
+
+  // ---- An attempt is under way, and its end will be reported.
+  kRouted,       // in the router's lane, or at the partition to which that has sent it
+  kDelegated,    // in a series at another core or node
+  kCoordinated,  // a member of a distributed transaction
+  kRunning,      // it has run here, and is suspended or its reply is on its way
+
+  kAnswered,
+};
+
+// Whether an operation in state `now` may enter `next`.
+constexpr bool MayFollow(OperationState now, OperationState next) {
+  using enum OperationState;
+  const auto is_one_of = [next](auto... states) { return ((next == states) || ...); };
+  switch (now) {
+    case kNew:  // a request that ran at once joins as kRouted or kRunning
+      return is_one_of(kQueued, kRouted, kRunning);
+    case kQueued:
+      return next != kNew;
+    case kWaiting:
+      return is_one_of(kQueued, kWaiting, kRunning, kAnswered);
+    case kPreparing:
+      return is_one_of(kWaiting, kAnswered);
+    case kRouted:
+    case kDelegated:
+    case kCoordinated:
+    case kRunning:
+      return is_one_of(kQueued, kWaiting, kAnswered);
+    case kAnswered:
+      return false;
+  }
+  return false;
+}
+
+}  // namespace holdfast::engine
