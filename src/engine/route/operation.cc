@@ -14,13 +14,9 @@
 namespace holdfast::engine {
 namespace {
 
-// Whether the request starts moves of partitions. The client's node has to know of them by the time
-// of the reply, or it would say that no move is left.
 bool StartsMoves(const PeerRequest& request) {
   if (request.type != PeerRequestType::kCommand) return false;
-  const Command& command = *request.commands[0].command;
-  return command.route == Route::kMeta &&
-         (command.name == "removenode" || command.name == "setmove");
+  return request.commands[0].command->has(kStartsMoves);
 }
 
 }  // namespace

@@ -18,8 +18,9 @@ namespace {
 // Whether a distributed transaction has to copy little more for the command than its reply has.
 bool IsLight(const PeerCommand& one) {
   const Command& command = *one.command;
-  return !command.NeedsValues(one.args.args()) || command.elements != ElementUse::kAny ||
-         ((command.acl & kAclString) != 0 && command.has(kFast)) || command.name == "set";
+  if (!command.NeedsValues(one.args.args()) || command.elements != ElementUse::kAny) return true;
+  const bool is_fast_on_string = (command.acl & kAclString) != 0 && command.has(kFast);
+  return is_fast_on_string || command.has(kNeedsLittle);
 }
 
 }  // namespace
