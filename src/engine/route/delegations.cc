@@ -4,11 +4,13 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
 #include "engine/route/forwarding.h"
 
 namespace holdfast::engine {
 
 bool Delegations::Send(uint32_t partition, uint64_t client, std::vector<Member> members) {
+  CHECK(!members.empty());
   Series series{partition, home_.LeaderOf(partition), 0, std::move(members), client};
   if (home_.Leads(partition)) {
     SendToCore(series);
@@ -29,7 +31,8 @@ bool Delegations::SendAway(const Series& series, uint64_t client) {
   for (const Member& member : series.members) {
     PeerRequest& request = *member.request;
     request.id = id++;
-    // It is a change of this partition's leader that makes this node give them up.
+    // Each request names the series' partition and its term, since this node gives them all up when
+    // that partition gets another leader.
     const uint32_t own = std::exchange(request.partition, series.partition);
     request.term = home_.TermOf(series.partition);
     request.losses = home_.router().LossesAt(series.node);
@@ -63,10 +66,9 @@ void Delegations::SendTo(raft::NodeId node, Member member) {
   Series series{member.request->partition, node, home_.LinkTo(node), {}};
   member.request->id = next_id_;
   const std::string bytes = EncodePeerRequest(*member.request);
-  if (series.link == 0 || bytes.size() > home_.MaxItemBytes() ||
-      !home_.Send(series.link, transport::ItemKind::kRequest, bytes, next_id_)) {
-    return;
-  }
+  if (series.link == 0 || bytes.size() > home_.MaxItemBytes()) return;
+  const bool is_sent = home_.Send(series.link, transport::ItemKind::kRequest, bytes, next_id_);
+  if (!is_sent) return;
   series.members.push_back(std::move(member));
   Keep(std::move(series));
 }
@@ -85,7 +87,8 @@ void Delegations::Cancel(uint64_t client) {
 }
 
 void Delegations::Keep(Series series) {
-  const size_t count = series.missing = series.members.size();
+  const size_t count = series.members.size();
+  series.missing = count;
   series.replies.resize(count);
   sent_.emplace(next_id_, std::move(series));
   next_id_ += count;
@@ -94,17 +97,23 @@ void Delegations::Keep(Series series) {
 void Delegations::OnReply(uint64_t link, PeerReply reply) {
   auto it = sent_.upper_bound(reply.id);
   if (it == sent_.begin()) return;
-  auto& [first_id, series] = *--it;
+  --it;
+  auto& [first_id, series] = *it;
   const uint64_t at = reply.id - first_id;
   if (series.link != link || at >= series.members.size() || series.replies[at].has_value()) return;
   series.deposed_ms = 0;  // a former leader is waited for while it makes progress
   const bool is_final = reply.error.empty();
   series.replies[at] = std::move(reply);
-  if (--series.missing == 0) return End(first_id);
-  if (is_final) std::exchange(series.members[at].done, nullptr)(std::move(*series.replies[at]));
+  CHECK(series.missing > 0);
+  --series.missing;
+  if (series.missing == 0) return End(first_id);
+  if (!is_final) return;
+  auto done = std::exchange(series.members[at].done, nullptr);
+  done(std::move(*series.replies[at]));
 }
 
 void Delegations::End(uint64_t first_id) {
+  CHECK(sent_.contains(first_id));
   Series series = std::move(sent_.extract(first_id).mapped());
   if (series.missing > 0) home_.router().NoteLoss(series.node);
   for (size_t i = 0; i < series.members.size(); ++i) {
@@ -126,7 +135,6 @@ bool Delegations::AwaitsReplies(uint64_t link) const {
 
 bool Delegations::WatchFormerLeaders() {
   const SlotMap& map = home_.host().map();
-  const int64_t patience_ms = std::min(home_.RetryTimeoutMs() / 2, Router::kLatestAnswerMs);
   bool waits = false;
   std::vector<uint64_t> lost;
   for (auto& [id, series] : sent_) {
@@ -139,7 +147,7 @@ bool Delegations::WatchFormerLeaders() {
       }
     }
     if (series.deposed_ms == 0) series.deposed_ms = home_.NowMs();
-    if (home_.PeerLives(series.link) && home_.NowMs() - series.deposed_ms < patience_ms) {
+    if (home_.router().MayStillAnswer(series.link, home_.NowMs() - series.deposed_ms)) {
       waits = true;
     } else {
       lost.push_back(id);

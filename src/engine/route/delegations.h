@@ -52,7 +52,7 @@ class Delegations {
   void OnReply(uint64_t link, PeerReply reply);
   void LinkDown(uint64_t link);
   bool AwaitsReplies(uint64_t link) const;
-  // Gives up former leaders, by the router's limits. Returns whether some are still waited for.
+  // Gives up former leaders, by Router::MayStillAnswer. Returns whether some are still waited for.
   bool WatchFormerLeaders();
 
  private:
@@ -61,11 +61,11 @@ class Delegations {
   struct Series {
     uint32_t partition = 0;
     raft::NodeId node = raft::kNoNode;
-    uint64_t link = 0;
+    uint64_t link = 0;  // 0: it has gone to a core of this node
     std::vector<Member> members;
     uint64_t client = 0;
-    std::vector<std::optional<PeerReply>> replies = {};
-    size_t missing = 0;
+    std::vector<std::optional<PeerReply>> replies = {};  // one for each member
+    size_t missing = 0;                                  // the number of those that haven't come
     int64_t deposed_ms = 0;  // since when the node is known not to lead; 0: it isn't
   };
 

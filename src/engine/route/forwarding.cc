@@ -138,6 +138,7 @@ int64_t Forwarding::Tick() {
 
 void Forwarding::CheckInvariants() const {
   for (const auto& [client, pipeline] : pipelines_) pipeline.CheckInvariants();
+  router_.CheckInvariants();
 }
 
 bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {

@@ -41,11 +41,8 @@ Router::~Router() = default;
 
 void Router::Enter(Routed* routed) {
   routed->bytes = sizeof(Routed) + routed->request.MemoryBytes();
-  Lane& lane = LaneOf(*routed);
-  for (Load* load : {&lane.load, &load_}) {
-    ++load->requests;
-    load->BytesOf(*routed) += routed->bytes;
-  }
+  LaneOf(*routed).load.Add(*routed);
+  load_.Add(*routed);
   host_->stats()->forwarded_waiting = requests();
 }
 
@@ -60,10 +57,53 @@ void Router::Leave(const Routed& routed) {
 }
 
 void Router::Update(Lane* lane) {
-  const bool busy = lane->load.requests > 0 || lane->sent > 0 || lane->fencing;
+  const bool busy = lane->IsBusy();
   if (busy == lane->busy) return;
+  CHECK(busy || busy_lanes_ > 0);
   lane->busy = busy;
   busy ? ++busy_lanes_ : --busy_lanes_;
+}
+
+void Router::CheckInvariants() const {
+  Load load;
+  size_t sent = 0;
+  size_t sent_blocking = 0;
+  size_t busy_lanes = 0;
+  for (const auto& [partition, lane] : lanes_) {
+    CHECK(lane.busy == lane.IsBusy());
+    CHECK(lane.sent == 0 || (!lane.posted && !lane.fencing));
+    CHECK(lane.sent > 0 || (!lane.over && lane.abandon_at_ms == 0));
+    CHECK(lane.back.empty() || lane.over || lane.fencing);
+    Lane counted;
+    const auto count = [&counted, &load](const Routed& routed) {
+      counted.load.Add(routed);
+      load.Add(routed);
+    };
+    for (const Requests* requests : {&lane.held, &lane.back}) {
+      for (const std::shared_ptr<Routed>& routed : *requests) {
+        CHECK(routed->request.partition == partition && routed->link == 0);
+        count(*routed);
+      }
+    }
+    for (const auto& [id, routed] : sent_) {
+      if (routed->request.partition != partition) continue;
+      CHECK(routed->request.id == id && id < next_id_);
+      CHECK(routed->link == lane.link);
+      ++counted.sent;
+      if (routed->blocks()) {
+        ++counted.sent_blocking;
+      } else {
+        count(*routed);
+      }
+    }
+    CHECK(lane.load == counted.load);
+    CHECK(lane.sent == counted.sent && lane.sent_blocking == counted.sent_blocking);
+    sent += lane.sent;
+    sent_blocking += lane.sent_blocking;
+    if (lane.busy) ++busy_lanes;
+  }
+  CHECK(load_ == load && busy_lanes_ == busy_lanes);
+  CHECK(sent_.size() == sent && sent_blocking_ == sent_blocking);
 }
 
 bool Router::Full(uint32_t partition, size_t bytes) {
@@ -102,10 +142,7 @@ void Router::Submit(std::shared_ptr<Routed> routed) {
   const int64_t now_ms = host_->NowMs();
   routed->deadline_ms = now_ms + (draining_ ? 0 : host_->RetryTimeoutMs());
   if (Direct(partition) && routed->retry.MayBegin(now_ms)) {
-    lane.posted = true;
-    Depart(&lane, routed.get(), now_ms);
-    host_->RunHere(std::move(routed));
-    return;
+    return RunHere(&lane, std::move(routed), now_ms);
   }
   Enter(routed.get());
   const int64_t deadline_ms = routed->deadline_ms;
@@ -115,7 +152,16 @@ void Router::Submit(std::shared_ptr<Routed> routed) {
   if (!lane.held.empty()) host_->WakeAt(deadline_ms);
 }
 
+void Router::RunHere(Lane* lane, std::shared_ptr<Routed> routed, int64_t now_ms) {
+  CHECK_MSG(lane->sent == 0, "a request would overtake those at another node");
+  lane->posted = true;
+  Depart(lane, routed.get(), now_ms);
+  host_->RunHere(std::move(routed));
+}
+
 void Router::Depart(Lane* lane, Routed* routed, int64_t now_ms) {
+  CHECK_MSG(!lane->over && !lane->fencing, "a request would overtake those that come back");
+  CHECK(routed->link == 0);
   routed->request.id = next_id_++;
   routed->request.epoch = lane->epoch;
   routed->BeginAttempt(now_ms);
@@ -140,11 +186,13 @@ std::shared_ptr<Routed> Router::TakeSent(uint64_t id) {
   CHECK(it != sent_.end());
   std::shared_ptr<Routed> routed = std::move(it->second);
   sent_.erase(it);
-  routed->link = 0;
   Lane& lane = LaneOf(*routed);
-  CHECK(lane.sent > 0);
-  if (--lane.sent == 0) lane.abandon_at_ms = 0;
+  CHECK(lane.sent > 0 && routed->link == lane.link);
+  routed->link = 0;
+  --lane.sent;
+  if (lane.sent == 0) lane.abandon_at_ms = 0;
   if (routed->blocks()) {
+    CHECK(lane.sent_blocking > 0);
     --lane.sent_blocking;
     --sent_blocking_;
     Enter(routed.get());
@@ -164,14 +212,18 @@ void Router::WatchFormerLeader(Lane* lane, raft::NodeId leader) {
   }
 }
 
-// After a transfer, a split or a merge it may be at work on a request, such as a script that came
-// to keys of other partitions. Those that are held meanwhile keep half of their time. But it may be
-// waiting for the slots of a distributed transaction whose next step is among them.
-bool Router::MayStillAnswer(const Lane& lane, int64_t now_ms) const {
-  const int64_t waited_ms = now_ms - lane.abandon_at_ms + kAbandonMs;
-  return waited_ms < std::min(host_->RetryTimeoutMs() / 2, kLatestAnswerMs) &&
-         std::ranges::none_of(lane.held, IsTxnStep) && std::ranges::none_of(lane.back, IsTxnStep) &&
-         host_->PeerLives(lane.link);
+// After a transfer, a split or a merge the node may be at work on a request, such as a script that
+// came to keys of other partitions. The requests that wait behind that keep half of their time.
+bool Router::MayStillAnswer(uint64_t link, int64_t waited_ms) const {
+  const int64_t patience_ms = std::min(host_->RetryTimeoutMs() / 2, kLatestAnswerMs);
+  return waited_ms < patience_ms && host_->PeerLives(link);
+}
+
+bool Router::WaitsForFormerLeader(const Lane& lane, int64_t now_ms) const {
+  // The node may be waiting for the slots of a distributed transaction whose next step waits here.
+  if (std::ranges::any_of(lane.held, IsTxnStep)) return false;
+  if (std::ranges::any_of(lane.back, IsTxnStep)) return false;
+  return MayStillAnswer(lane.link, now_ms - lane.abandon_at_ms + kAbandonMs);
 }
 
 void Router::Pump(uint32_t partition) {
@@ -204,9 +256,7 @@ void Router::Pump(uint32_t partition) {
     if (here) {
       std::shared_ptr<Routed> routed = TakeFront(&lane.held);
       Leave(*routed);
-      lane.posted = true;
-      Depart(&lane, routed.get(), host_->NowMs());
-      host_->RunHere(std::move(routed));
+      RunHere(&lane, std::move(routed), host_->NowMs());
       continue;
     }
     if (lane.posted) {
@@ -235,6 +285,8 @@ void Router::PassOn(uint32_t partition) {
 }
 
 bool Router::SendFront(Lane* lane, raft::NodeId leader) {
+  CHECK_MSG(!lane->posted, "a request would overtake those on their way to a core");
+  CHECK(lane->sent == 0 || lane->node == leader);
   // As long as something is outstanding, by the same link: two links keep no order.
   const uint64_t link = lane->sent > 0 ? lane->link : host_->LinkTo(leader);
   if (link == 0) return false;
@@ -276,6 +328,7 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
 
 void Router::BeginFence(uint32_t partition) {
   Lane& lane = lanes_.at(partition);
+  CHECK(!lane.fencing && lane.sent == 0);
   lane.fencing = true;
   Update(&lane);
   host_->Fence(partition);
@@ -283,6 +336,7 @@ void Router::BeginFence(uint32_t partition) {
 
 void Router::TakeBack(std::shared_ptr<Routed> routed, Attempted how) {
   Lane& lane = LaneOf(*routed);
+  CHECK(routed->link == 0);
   ++host_->stats()->forwarded_refused;
   if (lane.sent > 0) {
     lane.over = true;
@@ -295,7 +349,7 @@ void Router::TakeBack(std::shared_ptr<Routed> routed, Attempted how) {
 
 void Router::Fenced(uint32_t partition) {
   Lane& lane = lanes_.at(partition);
-  CHECK(lane.fencing);
+  CHECK(lane.fencing && lane.sent == 0);
   lane.fencing = false;
   lane.posted = false;
   NextEpoch(&lane);
@@ -314,6 +368,7 @@ bool Router::IsOvertaken(const Routed& routed) const {
 
 void Router::BringBack(std::shared_ptr<Routed> routed, Attempted how) {
   Lane& lane = LaneOf(*routed);
+  CHECK_MSG(lane.over || lane.fencing, "later requests could depart before this one");
   const int64_t now_ms = host_->NowMs();
   if (auto reply = routed->OnBack(how, now_ms, EndedSinceMs(*routed, now_ms))) {
     if (routed->retry.may_have_run() && !routed->has_given_up) ++host_->stats()->forwarded_in_doubt;
@@ -454,7 +509,8 @@ int64_t Router::Tick() {
   for (auto& [p, lane] : lanes_) {
     if (!lane.busy) continue;
     const bool led_there = !host_->Leads(p) && host_->LeaderOf(p) == lane.node;
-    if (lane.abandon_at_ms != 0 && lane.abandon_at_ms <= now_ms && !MayStillAnswer(lane, now_ms)) {
+    const bool is_overdue = lane.abandon_at_ms != 0 && lane.abandon_at_ms <= now_ms;
+    if (is_overdue && !WaitsForFormerLeader(lane, now_ms)) {
       lane.abandon_at_ms = 0;
       if (!led_there) LoseAll(p);  // else it is the leader again
     }
@@ -511,6 +567,7 @@ bool Router::SendCancel(const Routed& routed) {
 }
 
 bool Router::Cancel(Routed* routed) {
+  CHECK(routed->cancel.has_value());
   if (!busy(routed->request.partition)) return false;
   if (routed->link != 0) {
     // It stays outstanding until the leader has taken it out of its queues, and has answered.

@@ -24,6 +24,12 @@
 //
 // What a lane holds when its partition's group is sealed is passed on, in its order.
 //
+// These rules hold, and are checked:
+// - A lane has requests on their way to a core of this node or at another node, never both.
+// - No request departs while its lane's epoch is over, or a fence is under way.
+// - The outstanding requests of a lane share one link.
+// - The router's counts are the sums of the lanes' counts.
+//
 // Loop thread of the owning core only; no sockets and no clients in here, so that it can be tested.
 #pragma once
 
@@ -157,6 +163,9 @@ class Router {
   int64_t Tick();
   // Whether requests that don't block are outstanding on the link.
   bool AwaitsReplies(uint64_t link) const;
+  // Whether the answers of a node that leads no more are still worth waiting for. `waited_ms`:
+  // since that is known, or since it last made progress.
+  bool MayStillAnswer(uint64_t link, int64_t waited_ms) const;
   // The node shuts down: nothing is held any more.
   void Drain();
 
@@ -169,6 +178,8 @@ class Router {
   size_t held(uint32_t partition) const { return Look(partition).held.size(); }
   size_t requests() const { return load_.requests + sent_blocking_; }
   size_t bytes() const { return load_.small_bytes + load_.large_bytes; }
+  // Walks all lanes and requests. Not inside another call.
+  void CheckInvariants() const;
 
  private:
   using Requests = RoutedRequests;
@@ -181,11 +192,16 @@ class Router {
     size_t& BytesOf(const Routed& routed) {
       return routed.bytes > kLargeBytes ? large_bytes : small_bytes;
     }
+    void Add(const Routed& routed) {
+      ++requests;
+      BytesOf(routed) += routed.bytes;
+    }
+    bool operator==(const Load&) const = default;
   };
 
   struct Lane {
     uint64_t epoch = 1;
-    bool busy = false;  // it has requests, or a fence is under way
+    bool busy = false;  // IsBusy, as of the last Update
     Requests held;      // in their order
     // How many are outstanding at another node (they are in sent_), the link that they went by, and
     // the node.
@@ -205,6 +221,8 @@ class Router {
     int64_t retry_at_ms = 0;    // not before that, unless another node leads
     bool link_lost = false;     // that is because its link went down: a new one ends the pause
     int64_t abandon_at_ms = 0;  // from then on what was sent may be given up; 0: it is waited for
+
+    bool IsBusy() const { return load.requests > 0 || sent > 0 || over || fencing; }
   };
 
   // A lane is made when it gets its first request.
@@ -222,6 +240,8 @@ class Router {
   std::shared_ptr<Routed> TakeSent(uint64_t id);
   // Prepares a request that is about to be sent or run.
   void Depart(Lane* lane, Routed* routed, int64_t now_ms);
+  // Takes the request to its partition on this node.
+  void RunHere(Lane* lane, std::shared_ptr<Routed> routed, int64_t now_ms);
   // Gets the lane's held requests going, as far as possible.
   void Pump(uint32_t partition);
   bool SendFront(Lane* lane, raft::NodeId leader);
@@ -243,7 +263,7 @@ class Router {
   void AnswerOverdue(uint32_t partition, int64_t now_ms);
   // Limits how long the answers of a node that leads no more are waited for.
   void WatchFormerLeader(Lane* lane, raft::NodeId leader);
-  bool MayStillAnswer(const Lane& lane, int64_t now_ms) const;
+  bool WaitsForFormerLeader(const Lane& lane, int64_t now_ms) const;
   bool SendCancel(const Routed& routed);
   void Update(Lane* lane);
 

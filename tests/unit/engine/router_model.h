@@ -74,6 +74,7 @@ class RouterModel final : public RouterHost {
                    began_ms == 0 ? now_ms : began_ms);
     routed->reply = {0, ClientOf(name), ++slots};
     router.Submit(submitted[name] = routed);
+    router.CheckInvariants();
   }
   bool Cancel(const std::string& name, PeerCancelMode mode) {
     submitted.at(name)->cancel = mode;
@@ -136,6 +137,7 @@ class RouterModel final : public RouterHost {
   void Hint(raft::NodeId leader) {
     hint = leader;
     router.LeaderChanged(0);
+    router.CheckInvariants();
   }
 
   // ---- Links
@@ -153,6 +155,7 @@ class RouterModel final : public RouterHost {
     }
     links.erase(link);
     router.LinkDown(link);
+    router.CheckInvariants();
   }
   // The node takes one item from the link, or sends nothing. `overtaking`: that of another client
   // than the first, if there is one.
@@ -199,6 +202,7 @@ class RouterModel final : public RouterHost {
     PeerReply reply;
     CHECK(DecodePeerReply(bytes, &reply).ok());
     router.OnReply(link, std::move(reply));
+    router.CheckInvariants();
     return true;
   }
 
@@ -229,6 +233,7 @@ class RouterModel final : public RouterHost {
     } else {
       router.TakeBack(std::move(routed), AttemptedOf(reply));
     }
+    router.CheckInvariants();
     return true;
   }
   // Everything that is under way arrives.
@@ -249,6 +254,7 @@ class RouterModel final : public RouterHost {
       now_ms += step_ms;
       ms -= step_ms;
       router.Tick();
+      router.CheckInvariants();
     } while (ms > 0);
   }
 
