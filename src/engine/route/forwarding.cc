@@ -139,6 +139,7 @@ int64_t Forwarding::Tick() {
 void Forwarding::CheckInvariants() const {
   for (const auto& [client, pipeline] : pipelines_) pipeline.CheckInvariants();
   router_.CheckInvariants();
+  txn_queue_->CheckInvariants();
 }
 
 bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {

@@ -24,7 +24,8 @@ class Forwarding;
 
 class TxnQueue {
  public:
-  // Limits of a batch. Its members hold each other's keys, and stay far below kMostTxnChangeBytes.
+  // The limits of a batch. Each member waits for the keys of all the others, and together their
+  // changes have to stay far below kMostTxnChangeBytes.
   static constexpr size_t kMostMembers = 512;
   static constexpr size_t kMostKeys = 2048;
   static constexpr size_t kMostBytes = size_t{1} << 20;
@@ -41,6 +42,8 @@ class TxnQueue {
   // A write of this core has ended after an attempt that got no answer.
   void NoteDoubt();
   const SlotSet& stalled_slots() const { return stalled_; }
+  // Walks all batches; for the simulation. Not inside another call.
+  void CheckInvariants() const;
 
  private:
   // Only requests of one kind share a batch. Reads would otherwise wait for the disk.
@@ -56,8 +59,18 @@ class TxnQueue {
     SlotSet slots = {};
     size_t keys = 0;
     size_t bytes = 0;
-    std::weak_ptr<Coordinator> coordinator = {};
+    std::weak_ptr<Coordinator> coordinator = {};                 // from its start on
     bool is_stalled = false;
+
+    bool HasRoomFor(size_t more_members, size_t more_keys, size_t more_bytes) const {
+      return members.size() + more_members <= kind.most_members && keys + more_keys <= kMostKeys &&
+             bytes + more_bytes <= kMostBytes;
+    }
+    // Whether the two would only wait for each other's latches if they ran at the same time.
+    bool Contends(const Batch& other) const {
+      if (is_stalled || other.is_stalled || kind != other.kind) return false;
+      return kind.writes && (slots & other.slots).any();
+    }
   };
   using Batches = std::list<Batch>;
 
@@ -68,15 +81,17 @@ class TxnQueue {
   void OnEnded(Batches::iterator batch);
   void WatchForStalls();
   void FindStalls();
+  // Gives back the members of the waiting batches that were made before their slots stalled.
+  void DissolveStalledBatches();
 
   Forwarding& home_;
   Batches waiting_;  // bounded by what each connection may have under way
   Batches running_;
-  SlotSet stalled_;
-  int64_t contended_until_ms_ = 0;
+  SlotSet stalled_;  // the slots for which a transaction has got no answer
+  int64_t contended_until_ms_ = 0;  // see PrefersCommonCoordinator, for both
   int64_t in_doubt_until_ms_ = 0;
-  bool starts_soon_ = false;
-  bool has_timer_ = false;
+  bool starts_soon_ = false;  // a task of StartSoon is on its way
+  bool has_timer_ = false;  // WatchForStalls has set one
 };
 
 }  // namespace holdfast::engine

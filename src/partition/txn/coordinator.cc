@@ -26,6 +26,11 @@ constexpr int64_t kLongestRunMs = Participant::kLatchMs / 4;
 constexpr uint64_t kBusyRetryMs = 100;
 constexpr uint64_t kClosedRetryMs = 5;
 
+bool MayBeOneOfSeveral(const PeerRequest& request) {
+  const bool blocks = request.IsCommand() && request.commands[0].command->has(kBlocking);
+  return !blocks && MayShareTxn(request);
+}
+
 }  // namespace
 
 Coordinator::Coordinator(TxnSetting setting, Task task)
@@ -34,7 +39,10 @@ Coordinator::Coordinator(TxnSetting setting, Task task)
       began_ms_(NowMs() - caller_.waited_ms),
       id_(task_.name, 0) {
   size_t keys = 0;
-  for (const Member& member : task_.members) keys += member.slots.size();
+  for (const Member& member : task_.members) {
+    CHECK(task_.members.size() == 1 || MayBeOneOfSeveral(*member.request));
+    keys += member.slots.size();
+  }
   places_.reserve(keys);
   jobs_.reserve(task_.members.size());
   for (const Member& member : task_.members) AddMember(member);
@@ -122,6 +130,7 @@ void Coordinator::Tell(uint32_t partition, TxnMessage::Step step) {
 }
 
 void Coordinator::Ask(Steps steps, Then then) {
+  CHECK(!is_over_ && missing_ == 0);
   if (steps.empty()) return (this->*then)();
   missing_ = steps.size();
   asked_ms_ = NowMs();
@@ -321,12 +330,14 @@ void Coordinator::AskForKeys(const TxnSessionKeys& session) {
 // ---- The workspace
 
 void Coordinator::Run() {
+  CHECK(!is_over_);
   if (++runs_ > (is_shared() ? kMostSharedRuns : kMostRuns))
     return EndUndone(/*needs_one_node=*/true);
   asks_marks_ = false;
   if (unblocked_ == true && EndsWithoutRun()) return;
   std::vector<Workspace::Grant> grants;
   for (const auto& [partition, site] : sites_) {
+    CHECK(site.state == Site::State::kLatched);
     grants.push_back({&site.keys, &site.parts, &site.granted});
     if (!site.granted.more.has_value()) {
       jobs_[0].is_modified |= site.granted.is_modified;
@@ -430,6 +441,7 @@ void Coordinator::Prepare() {
   primary_ = Primary();
   Steps steps;
   for (auto& [partition, site] : sites_) {
+    CHECK(site.state == Site::State::kLatched);
     if (partition == primary_) continue;
     site.state = Site::State::kPrepared;
     steps.emplace_back(partition, TxnPrepare{site.granted.ticket, setting_.revisions->last(),
@@ -439,6 +451,8 @@ void Coordinator::Prepare() {
 }
 
 void Coordinator::Commit() {
+  CHECK_MSG(commit_ms_ == 0, "a commit is sent once");
+  CHECK(sites_.at(primary_).state == Site::State::kLatched);
   TxnCommit commit{sites_.at(primary_).granted.ticket,
                    setting_.revisions->last(),
                    std::move(changes_.write_sets[primary_]),
@@ -449,7 +463,9 @@ void Coordinator::Commit() {
     commit.receipt = {std::string(once.Name()), once.keep_ms, std::move(changes_.receipt)};
   }
   for (const auto& [partition, site] : sites_) {
-    if (partition != primary_) commit.prepared.emplace_back(partition, site.answer.index);
+    if (partition == primary_) continue;
+    CHECK(site.state == Site::State::kPrepared && !site.is_asked);
+    commit.prepared.emplace_back(partition, site.answer.index);
   }
   commit_ms_ = NowMs();
   may_have_committed_ = true;
@@ -459,6 +475,7 @@ void Coordinator::Commit() {
 }
 
 void Coordinator::Committed() {
+  CHECK(may_have_committed_ && commit_ms_ == 0);
   const TxnResolve resolve{{id_}, data::Dependency(primary_, sites_.at(primary_).answer.index)};
   // Readers of a history ask no leader for intents.
   const bool awaits = task_.awaits_resolve || changes_.has_histories;
@@ -504,6 +521,7 @@ void Coordinator::Succeed() {
 // ---- Waiting for keys
 
 void Coordinator::Wait() {
+  CHECK(!is_shared() && first_blocked_.has_value());
   if (unblocked_ == true) return End(PeerReply::Error(kUnblocked));
   const SlotMap& map = *setting_.map;
   waits_ = true;
@@ -590,6 +608,7 @@ void Coordinator::Release() {
   for (auto& [partition, site] : sites_) {
     const Site::State state = std::exchange(site.state, Site::State::kFree);
     if (state == Site::State::kPrepared) {
+      CHECK_MSG(commit_ms_ == 0, "an intent would be aborted although its commit was sent");
       Tell(partition, TxnResolve{{id_}, {}});
     } else if (state != Site::State::kFree) {
       Tell(partition, TxnRelease());
@@ -598,6 +617,7 @@ void Coordinator::Release() {
 }
 
 void Coordinator::EndUndone(bool needs_one_node) {
+  CHECK_MSG(commit_ms_ == 0, "a transaction that may have committed would run again");
   if (needs_one_node && is_shared()) return Split([](size_t) { return false; });
   setting_.node->stats()->far_transactions_undone += jobs_.size();
   // The next run wouldn't know of it.
@@ -614,13 +634,14 @@ void Coordinator::End(PeerReply reply, bool needs_one_node) {
 }
 
 void Coordinator::EndEach(absl::FunctionRef<Result(size_t member)> result_of) {
-  CHECK(!std::exchange(is_over_, true));
+  CHECK(!is_over_);
+  is_over_ = true;
   Release();
   for (const auto& [partition, site] : sites_) {
     if (site.is_in_line) Tell(partition, TxnLeave());
   }
   if (task_.ended != nullptr) task_.ended();
-  for (size_t i = 0; i < jobs_.size(); ++i) task_.members[i].done(result_of(i));
+  for (size_t i = 0; i < jobs_.size(); ++i) task_.members[i].Tell(result_of(i));
 }
 
 }  // namespace holdfast::engine

@@ -10,6 +10,13 @@
 // Several requests may share the transaction as its *members*. They run in their order, and commit
 // together. If one needs anything unusual, all are sent back to try again in smaller company.
 //
+// These rules hold, and are checked:
+// - Of several members none blocks.
+// - The commit is sent only when all other participants are prepared.
+// - While the commit has no answer, no intent is aborted, and no member is told that it hasn't run
+//   unless it has changed nothing.
+// - Each member is told once.
+//
 // The thread of the coordinator's core only.
 #pragma once
 
@@ -66,6 +73,8 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     absl::AnyInvocable<void(Result)> done;
 
     bool Needs(const SlotSet& some) const;
+    // Calls `done`. REQUIRES: the member hasn't been told before.
+    void Tell(Result result);
   };
   struct Task {
     uint64_t name = 0;  // unique in the cluster

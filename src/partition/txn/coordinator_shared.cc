@@ -1,7 +1,9 @@
-// What keeps one member of a shared transaction from harming the others.
+// The parts of a Coordinator that keep one member of a shared transaction from harming the others.
 #include <algorithm>
+#include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "partition/txn/coordinator.h"
 #include "request/errors.h"
 
@@ -13,10 +15,9 @@ bool NamesKeyOf(const PeerRequest& request, const TxnHistory& history) {
   return std::ranges::any_of(request.commands, [&](const PeerCommand& one) {
     const Args args = one.args.args();
     positions.clear();
-    return one.db == history.db && FindKeys(*one.command, args, &positions) &&
-           std::ranges::any_of(positions, [&](int i) {
-             return args[static_cast<size_t>(i)].starts_with(history.prefix);
-           });
+    if (one.db != history.db || !FindKeys(*one.command, args, &positions)) return false;
+    return std::ranges::any_of(
+        positions, [&](int i) { return args[static_cast<size_t>(i)].starts_with(history.prefix); });
   });
 }
 
@@ -32,9 +33,16 @@ bool Coordinator::Member::Needs(const SlotSet& some) const {
   return std::ranges::any_of(slots, [&some](uint16_t slot) { return some[slot]; });
 }
 
+void Coordinator::Member::Tell(Result result) {
+  CHECK_MSG(done != nullptr, "a member is told twice");
+  auto call = std::exchange(done, nullptr);
+  call(std::move(result));
+}
+
 SlotSet Coordinator::SlotsOf(uint32_t partition) const {
   const SlotRange range = setting_.map->Get(partition).slots;
-  return ~SlotSet() >> (kSlots - range.size()) << range.first;
+  const SlotSet lowest = ~SlotSet() >> (kSlots - range.size());
+  return lowest << range.first;
 }
 
 SlotSet Coordinator::AwaitedFor(int64_t ms) const {
@@ -42,6 +50,8 @@ SlotSet Coordinator::AwaitedFor(int64_t ms) const {
   if (NowMs() - asked_ms_ < ms) return slots;
   for (const auto& [partition, site] : sites_) {
     if (!site.is_asked) continue;
+    // A participant that has refused a latch has said which slots others have. Otherwise the whole
+    // partition is silent.
     SlotSet taken;
     if (site.granted.more.has_value()) {
       for (const uint16_t slot : site.granted.more->taken) {
@@ -57,7 +67,7 @@ void Coordinator::SpareOthersThan(const SlotSet& slots) {
   const auto needs = [&slots](const Member& member) { return member.Needs(slots); };
   if (may_have_committed_ || !is_shared() || std::ranges::all_of(task_.members, needs)) return;
   if (std::ranges::any_of(task_.members, needs)) return EndUndone(/*needs_one_node=*/false);
-  // A script has come to these slots without naming them.
+  // No member names these slots, so a script has come to them.
   Split([this](size_t member) {
     return std::ranges::any_of(jobs_[member].request->commands,
                                [](const PeerCommand& one) { return RunsScript(*one.command); });
@@ -65,28 +75,29 @@ void Coordinator::SpareOthersThan(const SlotSet& slots) {
 }
 
 bool Coordinator::SplitsForGrants() {
-  // The workspace would refuse members that don't use the node which lacks room.
+  // The slots of nodes that lack room. The workspace would refuse all members for them.
   SlotSet full;
-  // A history has one revision for a whole write set.
+  // The histories of the keys. Each gives one revision to a whole write set, not one to a member.
   std::vector<TxnHistory> histories;
   for (const auto& [partition, site] : sites_) {
     const TxnAnswer& granted = site.granted;
-    if (granted.lacks_memory || granted.lacks_receipts || (granted.lacks_disk && writes_)) {
-      full |= SlotsOf(partition);
-    }
+    const bool lacks_room =
+        granted.lacks_memory || granted.lacks_receipts || (granted.lacks_disk && writes_);
+    if (lacks_room) full |= SlotsOf(partition);
     histories.insert(histories.end(), granted.histories.begin(), granted.histories.end());
   }
   if (histories.empty() && full.none()) return false;
   Split([&](size_t i) {
     const Member& member = task_.members[i];
-    return member.Needs(full) || std::ranges::any_of(histories, [&](const TxnHistory& history) {
-             return NamesKeyOf(*member.request, history);
-           });
+    const auto is_used = [&](const TxnHistory& one) { return NamesKeyOf(*member.request, one); };
+    return member.Needs(full) || std::ranges::any_of(histories, is_used);
   });
   return true;
 }
 
 void Coordinator::Split(absl::FunctionRef<bool(size_t member)> runs_alone) {
+  CHECK(is_shared());
+  CHECK_MSG(commit_ms_ == 0, "members that may have committed would run again");
   setting_.node->stats()->far_transactions_undone += jobs_.size();
   EndEach([&](size_t member) {
     return Result{.reply = PeerReply::NotColocated(),
@@ -105,6 +116,7 @@ void Coordinator::EndShared(const PeerReply& error) {
   }
   const SlotSet slots = SlotsOf(failed_);
   const auto needs = [&slots](const Member& member) { return member.Needs(slots); };
+  // Where it isn't known which member the error is for, smaller transactions find that out.
   const bool is_of_one_key = error.error == kLatchedTooLong || error.error == kOnceMismatch;
   if (is_of_one_key || std::ranges::none_of(task_.members, needs)) {
     return Split([](size_t) { return false; });
