@@ -100,8 +100,13 @@ void SplitByKey(const Engine& engine, Args args, const std::vector<int>& positio
 void SendParts(Client* client, const std::shared_ptr<Spread>& spread);
 
 // The reply of part `i` has come.
-void TakePart(Core* home, const std::shared_ptr<Spread>& spread, size_t i, std::string reply) {
-  spread->replies[i] = std::move(reply);
+void TakePart(Core* home, const std::shared_ptr<Spread>& spread, size_t i, PeerReply reply) {
+  if (reply.leaders_are_apart) {
+    CHECK(spread->is_atomic);
+    spread->replies.clear();
+  } else {
+    spread->replies[i] = reply.TakeBytes();
+  }
   if (--spread->missing > 0) return;
   Client* const owner = home->FindClient(spread->client);
   if (owner == nullptr) return;
@@ -147,7 +152,7 @@ void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
       operation->is_pipelined = false;
     }
     operation->answer = [home, spread, i](PeerReply reply) {
-      TakePart(home, spread, i, reply.TakeBytes());
+      TakePart(home, spread, i, std::move(reply));
     };
     operation->Start();
   }

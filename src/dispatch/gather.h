@@ -33,8 +33,8 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args);
 using OnParts =
     absl::AnyInvocable<void(Client* client, Args args, std::vector<std::string> replies)>;
 void AskEachPartition(Client* client, const Command& command, Args args, OnParts then);
-// The same with one reply, of all partitions that the command needs together. For a search that
-// finds several leaders, it is the error kNotColocated.
+// The same with one reply, of all partitions that the command needs together. A search that finds
+// several leaders gets none.
 void AskAtOneMoment(Client* client, const Command& command, Args args, OnParts then);
 
 // ---- Parts of Dispatch that other files of this folder use, and a Command::send.

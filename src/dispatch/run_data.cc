@@ -243,7 +243,7 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
     operation->answer = [core, when_apart, own = operation.get()](PeerReply reply) {
       Client* const owner = core->FindClient(own->reply.client);
       if (owner == nullptr) return;
-      if (when_apart != nullptr && reply.error == kNotColocated) {
+      if (when_apart != nullptr && reply.leaders_are_apart) {
         const PeerCommand& one = own->request.commands[0];
         return when_apart(owner, *one.command, one.args.args());
       }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,13 @@ struct PartitionGate {
   Gate gate;
 };
 
+// Why a request that was refused after it had begun may run again. Nothing is left of it.
+enum class Repeat : uint8_t {
+  kNo,
+  kAtNextLeader,     // leadership ended while it was suspended
+  kOnAllPartitions,  // a script of a multi-partition request came to a key of yet another one
+};
+
 struct ExecResult {
   Gate gate;
   Partition* partition = nullptr;     // the owner of `gate`; null: there is no gate
@@ -32,9 +40,7 @@ struct ExecResult {
   bool too_long = false;      // of one command: its reply was given up (ExecContext::ReplyTooLong)
   bool read_nothing = false;  // a script that is over has run no command that reads
   bool leaves_value = false;  // see Partition::Execute
-  // With a refusal: leadership ended while the request was suspended, and left nothing of it. The
-  // next leader may run it.
-  bool may_repeat = false;
+  Repeat repeat = Repeat::kNo;  // with a refusal
   bool announces = false;  // there are tasks of ExecContext::WhenCommitted
 
   // The gate of those tasks.

@@ -14,7 +14,8 @@ using Done = absl::AnyInvocable<void(PeerReply)>;
 // Answers when the request has run, and its gate is open or lost.
 void AnswerRouter(Partition* partition, const RetryState::Kind& kind, const ExecResult& result,
                   PeerReply&& reply, const Origin& origin, ReplyObserver* observer, Done done) {
-  if (result.may_repeat) return done(PeerReply::Back(PeerOutcome::kNotLeader));
+  CHECK(result.repeat != Repeat::kOnAllPartitions);
+  if (result.repeat == Repeat::kAtNextLeader) return done(PeerReply::Back(PeerOutcome::kNotLeader));
   if (observer != nullptr) {
     observer->OnReplyMade(origin, reply.ReplyBytes(),
                           !result.is_write && MayLackReceipt(kind, reply));
@@ -105,7 +106,7 @@ void RunRequest(Partition* partition, const PeerRequest& request, const Origin& 
     case PeerRequestType::kMultiPartitionCommand:
     case PeerRequestType::kMultiPartitionExec:
       // It was on its way to another node, and leadership came here.
-      done(PeerReply::NotColocated());
+      done(PeerReply::GivenBack());
       return;
     case PeerRequestType::kHandover:
       CHECK_MSG(false, "a request for a follower");

@@ -53,6 +53,7 @@ inline constexpr std::string_view kLoadingData = "LOADING Redis is loading the d
 inline constexpr std::string_view kNoCluster = "ERR This instance has cluster support disabled";
 inline constexpr std::string_view kClusterDown =
     "CLUSTERDOWN the partition had no leader within cluster-retry-timeout; nothing was applied";
+// Code doesn't compare errors with this text, except in PeerReply::IsGivenBack.
 inline constexpr std::string_view kNotColocated =
     "TRYAGAIN the partitions of the request have no common leader yet; nothing was applied";
 inline constexpr std::string_view kTooMuchToBorrow =

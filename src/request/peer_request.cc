@@ -267,13 +267,13 @@ PeerReply PeerReply::Back(PeerOutcome outcome) {
   return reply;
 }
 
-PeerReply PeerReply::NotColocated() {
+PeerReply PeerReply::GivenBack() {
   PeerReply reply = Error(kNotColocated);
   reply.refused = true;
   return reply;
 }
 
-bool PeerReply::IsNotColocated() const { return refused && error == kNotColocated; }
+bool PeerReply::IsGivenBack() const { return refused && error == kNotColocated; }
 
 PeerReply PeerReply::Bytes(std::string bytes) {
   PeerReply reply;

@@ -159,6 +159,7 @@ struct PeerReply {
   std::optional<uint32_t> owed_at;  // not sent: the core whose OwedReplies have it
   int64_t took_ns = 0;              // not sent: what a command has taken on this node
   bool too_long = false;  // not sent: the reply was given up, and the client is to be closed
+  bool leaders_are_apart = false;  // not sent: a search is refused, since several nodes lead
   std::string error;      // instead of everything below when not empty; without '-' and CRLF
   std::vector<std::string> replies;  // one for each command, as RESP
   std::vector<uint64_t> revisions;   // kWatch: one for each key
@@ -168,9 +169,10 @@ struct PeerReply {
   static PeerReply Bytes(std::string bytes);
   // The reply that gives a request back to its router.
   static PeerReply Back(PeerOutcome outcome);
-  // The reply to a multi-partition request whose partitions aren't all led here. Nothing has run.
-  static PeerReply NotColocated();
-  bool IsNotColocated() const;
+  // The reply that gives a multi-partition request, or one of a series, back to the operation that
+  // has sent it. Nothing has run. Between nodes this is a refusal with the text kNotColocated.
+  static PeerReply GivenBack();
+  bool IsGivenBack() const;
   size_t ReplyBytes() const;  // of `replies`
   // The reply of a command, as RESP.
   std::string TakeBytes();

@@ -15,7 +15,7 @@ Attempted AttemptedOf(const PeerReply& reply) {
 
 std::optional<Attempted> AttemptedInSeries(const PeerReply& reply) {
   if (reply.error == kInDoubt) return Attempted::kLost;
-  if (reply.IsNotColocated() || reply.error == kTryAgain) return Attempted::kNotRun;
+  if (reply.IsGivenBack() || reply.error == kTryAgain) return Attempted::kNotRun;
   return std::nullopt;
 }
 

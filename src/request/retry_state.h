@@ -31,7 +31,7 @@ enum class Attempted : uint8_t {
   kCommitLost,   // the commit of its distributed transaction got no answer
 };
 
-// REQUIRES: the reply's outcome isn't kDone, or it is PeerReply::NotColocated.
+// REQUIRES: the reply's outcome isn't kDone, or it is PeerReply::GivenBack.
 Attempted AttemptedOf(const PeerReply& reply);
 // The same for a request of a series (engine/route/delegations.h). Nullopt: the reply is an answer.
 std::optional<Attempted> AttemptedInSeries(const PeerReply& reply);

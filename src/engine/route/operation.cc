@@ -295,7 +295,7 @@ void Operation::OnReply(PeerReply&& result) {
   const bool may_have_run = writes() || result.error.empty();
   if (may_have_run && Previous() != nullptr) home_.router().NoteExecuted(*this);
   const bool has_several = request.IsMultiPartition();
-  if (has_several && result.IsNotColocated()) return Retry(AttemptedOf(result), home_.NowMs());
+  if (has_several && result.IsGivenBack()) return Retry(AttemptedOf(result), home_.NowMs());
   // This node has to have heard of the change by the time of the reply. As the leader it has.
   const bool has_listeners = writes() && (host_.has_caching_clients() || StartsMoves(request));
   if (!has_listeners || home_.Leads(request.partition)) return Finish(std::move(result));

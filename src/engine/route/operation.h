@@ -226,8 +226,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   uint64_t Family() const;
   // Whether the request can't run as a distributed transaction.
   bool NeedsOneNode() const;
-  // A search outside a transaction moves no leaders. If several nodes lead, it is refused with
-  // kNotColocated, and its client's node asks each of them.
+  // A search outside a transaction moves no leaders. If several nodes lead, it is refused
+  // (PeerReply::leaders_are_apart), and its client's node asks each of them.
   bool IsLoneSearch() const {
     return request.IsCommand() && request.commands[0].command->searches();
   }

@@ -288,8 +288,9 @@ void Operation::AwaitRun(Partition* first) {
 
 void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
                       std::vector<std::string> replies) {
-  if (has_scripts_ && request.IsMultiPartition() && result.refusal == kNotColocated) {
-    // The script has gone beyond its partitions; see NeedOneNode.
+  if (result.repeat == Repeat::kOnAllPartitions) {
+    // NeedOneNode had given the script only some partitions. Found anew, they are all.
+    CHECK(request.IsMultiPartition());
     return host_.ForwardingOf(*first).host().Post(reply.core, [self = shared_from_this()] {
       self->ForgetPartitions();
       self->FindPartitions();
@@ -297,7 +298,8 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
     });
   }
   // Only Finish can correct a reply for an earlier attempt that may have run.
-  const bool is_last_word = !result.may_repeat && !retry.may_have_run();
+  const bool may_repeat = result.repeat == Repeat::kAtNextLeader;
+  const bool is_last_word = !may_repeat && !retry.may_have_run();
   if (is_home && is_last_word && answer_gated != nullptr) {
     if (is_answered()) return;
     CHECK(state_ == State::kRunning);
@@ -306,11 +308,11 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
     if (holds_client) host_.Release(reply.client);
     return;
   }
-  auto take = [self = shared_from_this(), may_repeat = result.may_repeat, wrote = result.is_write,
+  auto take = [self = shared_from_this(), may_repeat, wrote = result.is_write,
                outcome = OutcomeOf(result, std::move(replies))](std::string_view lost) mutable {
     const bool is_lost_read = !lost.empty() && !wrote;
     if (self->is_attempt && (may_repeat || is_lost_read)) {
-      self->Finish(PeerReply::NotColocated());
+      self->Finish(PeerReply::GivenBack());
     } else if (may_repeat) {
       self->Retry(Attempted::kNotRun, self->home_.NowMs());
     } else {

@@ -215,7 +215,10 @@ void Operation::GoElsewhere() {
       MayRunLocal();
   if (!is_colocated && IsLoneSearch()) {
     if (is_attempt) return GiveBack();
-    return AllHaveLeaders() ? Refuse(kNotColocated) : WaitForLeaders();
+    if (!AllHaveLeaders()) return WaitForLeaders();
+    PeerReply refusal = PeerReply::Error(kNotColocated);
+    refusal.leaders_are_apart = true;
+    return Finish(std::move(refusal));
   }
   const Colocation coming =
       is_colocated ? Colocation::kSoon : host_.ColocateLeaders(partitions, NeedsOneNode());
@@ -261,7 +264,7 @@ void Operation::GiveBack() {
   CHECK(is_attempt);
   if (!IsBetweenAttempts()) return;
   if (NoticeEndOfWait()) return;
-  PeerReply back = PeerReply::NotColocated();
+  PeerReply back = PeerReply::GivenBack();
   back.executed = !is_in_key_queues_;
   LeaveKeyQueues();
   Finish(std::move(back));

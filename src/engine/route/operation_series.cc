@@ -259,39 +259,47 @@ Coordinator::Member Operation::AsMember() {
   CHECK(borrowed_.empty() && !is_in_key_queues_);
   Enter(State::kCoordinated);
   BeginAttempt(home_.NowMs());
+  const auto is_withdrawn = [this] {
+    // A blocking request is ended by Coordinator::Unblock instead.
+    const bool is_dropped = is_pipelined && !blocks() && cancel.has_value();
+    return is_dropped || MayBeSuperseded();
+  };
+  // `request` keeps the operation alive for the callbacks.
   return {.request = {shared_from_this(), &request},
           .slots = slots_,
-          .why_refused =
-              [this] {
-                const bool is_dropped = is_pipelined && !blocks() && cancel.has_value();
-                return is_dropped || MayBeSuperseded() ? std::string(kNotColocated)
-                                                       : host_.WhyRevoked(request);
-              },
+          .is_withdrawn = is_withdrawn,
+          .why_revoked = [this] { return host_.WhyRevoked(request); },
           .done = [this](Coordinator::Result result) { OnCoordinated(std::move(result)); }};
 }
 
 void Operation::OnCoordinated(Coordinator::Result result) {
+  using Ending = Coordinator::Ending;
   // Only a blocking request is answered during its attempt, when its client has gone.
   CHECK(state_ == State::kCoordinated || (is_answered() && blocks()));
   if (is_answered()) return;
-  if (result.needs_one_node) NeedOneNode(std::move(result.needed));
   if (result.has_blocked) retry.NoteBlocked();
-  if (result.lost_commit_ms != 0) {
-    if (writes()) NoteRunInSeries();
-    return Retry(Attempted::kCommitLost, result.lost_commit_ms);
+  switch (result.ending) {
+    case Ending::kAnswered:
+      if (!host_.has_caching_clients()) return Finish(std::move(result.reply));
+      return FinishAfterCaches(std::move(result.reply), std::move(result.changed));
+    case Ending::kNeedsOneNode:
+      NeedOneNode(std::move(result.needed));
+      [[fallthrough]];
+    case Ending::kAborted:
+    case Ending::kStalled:
+      // A request that has waited for keys in an earlier attempt goes on waiting.
+      if (request.has_waited) retry.RenewDeadline();
+      return Retry(Attempted::kNotRun, home_.NowMs());
+    case Ending::kTooManyMembers:
+      // The limit falls each time, so the request needs neither a pause nor a deadline.
+      CHECK(result.most_members > 0 && result.most_members < most_members_);
+      most_members_ = result.most_members;
+      Enter(State::kQueued);
+      return Wake(home_);
+    case Ending::kCommitLost:
+      if (writes()) NoteRunInSeries();
+      return Retry(Attempted::kCommitLost, result.commit_ms);
   }
-  if (result.most_members != 0) {
-    most_members_ = std::min(most_members_, result.most_members);
-    Enter(State::kQueued);
-    return Wake(home_);
-  }
-  if (result.reply.IsNotColocated()) {
-    // A request that has waited for keys in an earlier attempt goes on waiting.
-    if (request.has_waited) retry.RenewDeadline();
-    return Retry(Attempted::kNotRun, home_.NowMs());
-  }
-  if (!host_.has_caching_clients()) return Finish(std::move(result.reply));
-  FinishAfterCaches(std::move(result.reply), std::move(result.changed));
 }
 
 }  // namespace holdfast::engine

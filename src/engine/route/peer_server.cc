@@ -135,7 +135,7 @@ Status PeerServer::OnSeries(uint64_t link, std::string_view bytes) {
     may_run = may_run && MayShareTxn(request) && !RetryState::Kind::Of(request).blocks;
   }
   if (!may_run) {
-    for (const PeerRequest& request : requests) Reply(id, request.id, PeerReply::NotColocated());
+    for (const PeerRequest& request : requests) Reply(id, request.id, PeerReply::GivenBack());
     return Status::Ok();
   }
   forwarding_.AtPartition(partition, [home = forwarding_.number(), id,
@@ -174,7 +174,7 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   if (request.IsMultiPartition()) {
     const uint64_t number = request.id;
     if (request.IsOutdatedIn(forwarding_.TermOf(request.partition))) {
-      Reply(id, number, PeerReply::NotColocated());
+      Reply(id, number, PeerReply::GivenBack());
       return Status::Ok();
     }
     const auto operation = forwarding_.NewAttempt(

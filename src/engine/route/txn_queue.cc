@@ -159,7 +159,7 @@ void TxnQueue::DissolveStalledBatches() {
       ++batch;
       continue;
     }
-    for (Coordinator::Member& member : batch->members) member.Tell({PeerReply::NotColocated()});
+    for (Coordinator::Member& member : batch->members) member.Tell({Coordinator::Ending::kStalled});
     batch = waiting_.erase(batch);
   }
 }

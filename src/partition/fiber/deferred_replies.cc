@@ -70,7 +70,8 @@ struct DeferredReplies::Reply {
     result = {};
     result.executed = false;
     result.refusal = kTryAgain;
-    result.may_repeat = command.searches() && !std::ranges::all_of(partitions, &Partition::ready);
+    const bool has_lost_lead = !std::ranges::all_of(partitions, &Partition::ready);
+    if (command.searches() && has_lost_lead) result.repeat = Repeat::kAtNextLeader;
   }
 
   // Takes the gates out of the result, and has them watched.

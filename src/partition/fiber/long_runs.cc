@@ -423,7 +423,8 @@ void LongRuns::Abandon(bool answer) {
   lost.executed = false;
   lost.refusal = failure.empty() ? kTryAgain : failure;
   // One that takes long may never end, and would keep one leader busy after the other.
-  lost.may_repeat = !run.busy && failure.empty();
+  if (!run.busy && failure.empty()) lost.repeat = Repeat::kAtNextLeader;
+  if (run.has_left_partitions) lost.repeat = Repeat::kOnAllPartitions;
   EndFiber();
   if (!run.shares) SetBusy(false);
   const std::unique_ptr<FiberRun> ended = End();

@@ -146,7 +146,7 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   } else {
     result.executed = false;
     result.refusal = refusal;
-    result.may_repeat = !partition_->ready();
+    if (!partition_->ready()) result.repeat = Repeat::kAtNextLeader;
   }
   if (result.suspended) {
     run_->done = std::move(postponed->done);

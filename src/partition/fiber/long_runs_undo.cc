@@ -117,9 +117,9 @@ void LongRuns::RestartOnAll() {
     for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
     if (!done) return;
     ExecResult result;
-    if (reply.IsNotColocated()) {
+    if (reply.IsGivenBack()) {
       result.refusal = kNotColocated;
-      result.may_repeat = !partition->ready();
+      if (!partition->ready()) result.repeat = Repeat::kAtNextLeader;
     }
     result.executed = is_one ? result.refusal.empty() : reply.executed && reply.error.empty();
     if (is_one) return done(result, {reply.TakeBytes()});

@@ -149,8 +149,9 @@ void Coordinator::Ask(Steps steps, Then then) {
       if (self->verdict_ == TxnAnswer::Verdict::kClosed && self->first_blocked_.has_value()) {
         return self->AttemptAfter(kClosedRetryMs);
       }
-      self->EndUndone(self->verdict_ == TxnAnswer::Verdict::kNeedsOneNode ||
-                      self->OutlastsLatches());
+      const bool needs_one_node =
+          self->verdict_ == TxnAnswer::Verdict::kNeedsOneNode || self->OutlastsLatches();
+      self->EndUndone(needs_one_node ? Ending::kNeedsOneNode : Ending::kAborted);
     };
     setting_.node->SendTxnMessage(partition, {id_, std::move(step)}, std::move(take));
   }
@@ -228,11 +229,11 @@ void Coordinator::Latch() {
   }
   if (!steps.empty()) return Ask(std::move(steps), &Coordinator::Latched);
   for (const Member& member : task_.members) {
-    const std::string why = member.why_refused();
+    // When a member goes back, its operation finds the reason too.
+    if (member.is_withdrawn()) return EndUndone(Ending::kAborted);
+    const std::string why = member.why_revoked();
     if (why.empty()) continue;
-    // The member's operation finds the reason, too.
-    if (why == kNotColocated || is_shared()) return EndUndone(/*needs_one_node=*/false);
-    return End(PeerReply::Error(why));
+    return is_shared() ? EndUndone(Ending::kAborted) : End(PeerReply::Error(why));
   }
   if (is_shared() && SplitsForGrants()) return;
   whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
@@ -311,8 +312,8 @@ void Coordinator::AskForKeys(const TxnSessionKeys& session) {
   for (const uint32_t partition : setting_.map->partition_ids()) {
     auto take = [self = shared_from_this()](const PeerReply& reply) {
       if (const std::optional<TxnAnswer> answer = TxnAnswerIn(reply)) {
-        // Its children may have keys of the session.
-        if (answer->verdict == TxnAnswer::Verdict::kNo) self->error_ = PeerReply::NotColocated();
+        // The partition is sealed, and its children may have keys of the session.
+        if (answer->verdict == TxnAnswer::Verdict::kNo) self->verdict_ = answer->verdict;
         for (const TxnKey& key : answer->keys) {
           if (!self->places_.contains({key.db, key.name})) self->AddKey(key);
         }
@@ -320,6 +321,7 @@ void Coordinator::AskForKeys(const TxnSessionKeys& session) {
         self->error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
       }
       if (--self->missing_ > 0) return;
+      if (self->verdict_ == TxnAnswer::Verdict::kNo) return self->GiveBack(Ending::kAborted);
       const std::optional<PeerReply> error = std::exchange(self->error_, {});
       error.has_value() ? self->End(*error) : self->Latch();
     };
@@ -332,7 +334,7 @@ void Coordinator::AskForKeys(const TxnSessionKeys& session) {
 void Coordinator::Run() {
   CHECK(!is_over_);
   if (++runs_ > (is_shared() ? kMostSharedRuns : kMostRuns))
-    return EndUndone(/*needs_one_node=*/true);
+    return EndUndone(Ending::kNeedsOneNode);
   asks_marks_ = false;
   if (unblocked_ == true && EndsWithoutRun()) return;
   std::vector<Workspace::Grant> grants;
@@ -368,7 +370,7 @@ void Coordinator::Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms) 
     needs_all_ = workspace->needs_one_node();
     const size_t cause = workspace->current();
     workspace = nullptr;
-    if (!is_shared()) return EndUndone(/*needs_one_node=*/true);
+    if (!is_shared()) return EndUndone(Ending::kNeedsOneNode);
     return Split([cause](size_t member) { return member == cause; });
   }
   if (workspace->is_over()) return Conclude(workspace.get());
@@ -394,7 +396,7 @@ void Coordinator::Conclude(Workspace* workspace) {
   changes_ = workspace->TakeChanges();
   bool writes = !changes_.receipt.empty();
   for (const auto& [partition, write_set] : changes_.write_sets) {
-    if (write_set.effects.size() > kMostTxnChangeBytes) return EndUndone(/*needs_one_node=*/true);
+    if (write_set.effects.size() > kMostTxnChangeBytes) return EndUndone(Ending::kNeedsOneNode);
     writes |= write_set.changes();
   }
   if (writes && !std::exchange(writes_, true)) {
@@ -512,8 +514,9 @@ void Coordinator::Succeed() {
   std::vector<uint32_t> changed;
   for (const auto& [partition, write_set] : changes_.write_sets) changed.push_back(partition);
   EndEach([&](size_t member) {
-    return Result{.reply = std::move(jobs_[member].reply),
+    return Result{.ending = Ending::kAnswered,
                   .has_blocked = first_blocked_.has_value(),
+                  .reply = std::move(jobs_[member].reply),
                   .changed = changed};
   });
 }
@@ -569,7 +572,7 @@ void Coordinator::Called(uint64_t attempt, PeerReply reply) {
   if (attempt != id_.second || !std::exchange(waits_, false)) return;
   const std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
   if (answer.has_value() && answer->verdict == TxnAnswer::Verdict::kNeedsOneNode) {
-    return EndUndone(/*needs_one_node=*/true);
+    return EndUndone(Ending::kNeedsOneNode);
   }
   if (reply.error == kClusterDown) return End(std::move(reply));
   Attempt();
@@ -616,21 +619,32 @@ void Coordinator::Release() {
   }
 }
 
-void Coordinator::EndUndone(bool needs_one_node) {
-  CHECK_MSG(commit_ms_ == 0, "a transaction that may have committed would run again");
-  if (needs_one_node && is_shared()) return Split([](size_t) { return false; });
+void Coordinator::EndUndone(Ending ending) {
+  // Smaller transactions find out which member it is that needs one node.
+  if (ending == Ending::kNeedsOneNode && is_shared()) return Split([](size_t) { return false; });
   setting_.node->stats()->far_transactions_undone += jobs_.size();
   // The next run wouldn't know of it.
   if (unblocked_.has_value() && EndsWithoutRun()) return;
-  End(PeerReply::NotColocated(), needs_one_node);
+  GiveBack(ending);
 }
 
-void Coordinator::End(PeerReply reply, bool needs_one_node) {
-  Result result{std::move(reply), needs_one_node, first_blocked_.has_value(), commit_ms_};
-  for (const auto& [partition, site] : sites_) {
-    if (needs_one_node && !needs_all_) result.needed.push_back(partition);
+void Coordinator::GiveBack(Ending ending) {
+  CHECK_MSG(commit_ms_ == 0, "a transaction that may have committed would run again");
+  Result result{.ending = ending, .has_blocked = first_blocked_.has_value()};
+  if (ending == Ending::kNeedsOneNode && !needs_all_) {
+    for (const auto& [partition, site] : sites_) result.needed.push_back(partition);
   }
   EndEach([&result](size_t) { return result; });
+}
+
+void Coordinator::End(PeerReply reply) {
+  CHECK(!is_shared());
+  EndEach([&](size_t) {
+    return Result{.ending = commit_ms_ == 0 ? Ending::kAnswered : Ending::kCommitLost,
+                  .has_blocked = first_blocked_.has_value(),
+                  .reply = std::move(reply),
+                  .commit_ms = commit_ms_};
+  });
 }
 
 void Coordinator::EndEach(absl::FunctionRef<Result(size_t member)> result_of) {

@@ -49,27 +49,38 @@ bool MayShareTxn(const PeerRequest& request);
 
 class Coordinator : public std::enable_shared_from_this<Coordinator> {
  public:
+  // How the transaction has ended for a member. With those between the first and the last, nothing
+  // of the member was applied, and it may run again.
+  enum class Ending : uint8_t {
+    kAnswered,
+    kAborted,         // as when a latch has ended, or a partition has got another leader
+    kStalled,         // some slots of its batch get no answer (engine/route/txn_queue.h)
+    kTooManyMembers,  // it has to run alone, or with fewer others
+    kNeedsOneNode,    // it can't run distributed
+    kCommitLost,      // the commit got no answer, so it may have been applied
+  };
   struct Result {
-    PeerReply reply;              // PeerReply::NotColocated: the transaction was aborted
-    bool needs_one_node = false;  // the request can't run distributed
-    bool has_blocked = false;     // it has found that it has to wait for keys
-    // When a TxnCommit was sent that got no answer, so that `reply` says nothing; monotonic. 0: the
-    // outcome is known.
-    int64_t lost_commit_ms = 0;
-    std::vector<uint32_t> changed = {};  // the ids of the changed partitions
-    // With `needs_one_node`: the ids of the partitions whose keys the request has used so far.
-    // Empty: it has tried more than to name keys.
-    std::vector<uint32_t> needed = {};
-    // The most members of the request's next transaction; 0: as before.
+    Ending ending;
+    bool has_blocked = false;  // the request has found that it has to wait for keys
+    // With kAnswered: its reply, and the ids of the changed partitions.
+    PeerReply reply = {};
+    std::vector<uint32_t> changed = {};
+    // With kTooManyMembers: the most members of its next transaction.
     size_t most_members = 0;
+    // With kNeedsOneNode: the ids of the partitions whose keys it has used so far. Empty: it has
+    // tried more than to name keys.
+    std::vector<uint32_t> needed = {};
+    // With kCommitLost: when the commit was sent; monotonic.
+    int64_t commit_ms = 0;
   };
   struct Member {
     // The operation's request. A blocking command may change its arguments.
     std::shared_ptr<PeerRequest> request;
     std::span<const uint16_t> slots;  // of the keys that it names; valid as long as `request`
-    // Returns the error if the request may not run any more when it has its latches, as when its
-    // user has lost a right; else an empty string.
-    std::function<std::string()> why_refused;
+    // These two are asked when the transaction has its latches. Whether the request's client or
+    // sender has given it up; and the error if its user has lost a right, else an empty string.
+    std::function<bool()> is_withdrawn;
+    std::function<std::string()> why_revoked;
     absl::AnyInvocable<void(Result)> done;
 
     bool Needs(const SlotSet& some) const;
@@ -166,8 +177,12 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
 
   // Releases all latches, and aborts all intents.
   void Release();
-  void End(PeerReply reply, bool needs_one_node = false);
-  void EndUndone(bool needs_one_node);
+  // Ends with this reply of the only member, unless a commit has got no answer.
+  void End(PeerReply reply);
+  // Ends without a reply, and has the members run again.
+  void EndUndone(Ending ending);
+  // The same, but it isn't counted, nor is CLIENT UNBLOCK looked at.
+  void GiveBack(Ending ending);
   // Gives each member the result for its position.
   void EndEach(absl::FunctionRef<Result(size_t member)> result_of);
 
@@ -205,7 +220,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   size_t runs_ = 0;
   size_t missing_ = 0;    // the number of outstanding answers
   int64_t asked_ms_ = 0;  // since when
-  std::optional<PeerReply> error_;
+  std::optional<PeerReply> error_;  // the first one among them
   uint32_t failed_ = 0;  // the partition whose error that is
   // The worst verdict so far, ignoring kTaken.
   TxnAnswer::Verdict verdict_ = TxnAnswer::Verdict::kYes;

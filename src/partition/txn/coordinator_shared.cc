@@ -66,7 +66,7 @@ SlotSet Coordinator::AwaitedFor(int64_t ms) const {
 void Coordinator::SpareOthersThan(const SlotSet& slots) {
   const auto needs = [&slots](const Member& member) { return member.Needs(slots); };
   if (may_have_committed_ || !is_shared() || std::ranges::all_of(task_.members, needs)) return;
-  if (std::ranges::any_of(task_.members, needs)) return EndUndone(/*needs_one_node=*/false);
+  if (std::ranges::any_of(task_.members, needs)) return EndUndone(Ending::kStalled);
   // No member names these slots, so a script has come to them.
   Split([this](size_t member) {
     return std::ranges::any_of(jobs_[member].request->commands,
@@ -100,7 +100,7 @@ void Coordinator::Split(absl::FunctionRef<bool(size_t member)> runs_alone) {
   CHECK_MSG(commit_ms_ == 0, "members that may have committed would run again");
   setting_.node->stats()->far_transactions_undone += jobs_.size();
   EndEach([&](size_t member) {
-    return Result{.reply = PeerReply::NotColocated(),
+    return Result{.ending = Ending::kTooManyMembers,
                   .most_members = runs_alone(member) ? 1 : (jobs_.size() + 1) / 2};
   });
 }
@@ -110,8 +110,8 @@ void Coordinator::EndShared(const PeerReply& error) {
     // A member without changes hasn't run, whatever became of the commit. If it was answered from a
     // receipt, the doubt about its earlier attempt has to stay as it is.
     return EndEach([this](size_t member) {
-      return Result{.reply = PeerReply::NotColocated(),
-                    .lost_commit_ms = jobs_[member].has_changes ? commit_ms_ : 0};
+      if (!jobs_[member].has_changes) return Result{.ending = Ending::kAborted};
+      return Result{.ending = Ending::kCommitLost, .commit_ms = commit_ms_};
     });
   }
   const SlotSet slots = SlotsOf(failed_);
@@ -122,7 +122,8 @@ void Coordinator::EndShared(const PeerReply& error) {
     return Split([](size_t) { return false; });
   }
   EndEach([&](size_t member) {
-    return Result{.reply = needs(task_.members[member]) ? error : PeerReply::NotColocated()};
+    if (!needs(task_.members[member])) return Result{.ending = Ending::kAborted};
+    return Result{.ending = Ending::kAnswered, .reply = error};
   });
 }
 

@@ -172,8 +172,7 @@ void AskForFewParts(engine::Client* client, const engine::Command& command, engi
   if (RefusesWhileUpgrading(client, command)) return;
   auto take = [&command, merge](engine::Client* owner, engine::Args words,
                                 std::vector<std::string> replies) {
-    if (replies[0].compare(1, engine::kNotColocated.size(), engine::kNotColocated) == 0)
-      return AskForParts(owner, command, words, merge);
+    if (replies.empty()) return AskForParts(owner, command, words, merge);
     TakeParts(owner, command, words, std::move(replies), merge, /*attempt=*/0);
   };
   engine::AskAtOneMoment(client, command, args, take);

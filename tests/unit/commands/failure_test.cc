@@ -70,7 +70,7 @@ TEST_CASE("what a command has changed before it fails is taken back, and nobody 
   CHECK(reply.empty());
   std::string answer;
   partition.runs().WhenOver([&](const engine::ExecResult& late, std::vector<std::string>) {
-    CHECK(!late.may_repeat);
+    CHECK(late.repeat == engine::Repeat::kNo);
     answer = late.refusal;
   });
   const std::vector<std::string_view> read = {"get", "k"};

@@ -164,7 +164,7 @@ TEST_CASE("a write that is refused when it is sent again is in doubt") {
     CHECK(write.Doubts(busy));
     CHECK(write.Doubts(PeerReply::Error(kTryAgain)));
     CHECK(write.Doubts(PeerReply::Error(kUnblocked)));
-    CHECK(write.Doubts(PeerReply::NotColocated()));
+    CHECK(write.Doubts(PeerReply::GivenBack()));
     CHECK_FALSE(write.Doubts(PeerReply::Bytes("+OK\r\n")));
     CHECK(write.Doubts(PeerReply::Bytes("-OOM no memory\r\n")));
     CHECK(write.Doubts(PeerReply::Bytes("-TRYAGAIN a key is held\r\n")));
@@ -197,7 +197,7 @@ TEST_CASE("a leader that steps down gives back what may run again") {
 TEST_CASE("a series ends behind a request that its sender may repeat") {
   for (const RetryState::Kind& kind : {kPlainRead, kPlainWrite, kOnceWrite}) {
     CHECK_FALSE(EndsSeries(kind, PeerReply::Bytes("+OK\r\n")));
-    CHECK(EndsSeries(kind, PeerReply::NotColocated()));
+    CHECK(EndsSeries(kind, PeerReply::GivenBack()));
     CHECK(EndsSeries(kind, PeerReply::Error(kInDoubt)));
     CHECK(EndsSeries(kind, PeerReply::Error(kLatchedTooLong)) == kind.has_receipt);
     CHECK(EndsSeries(kind, PeerReply::Bytes("-OOM no room\r\n")) == kind.has_receipt);
