@@ -245,11 +245,7 @@ bool CountsCopies(const Command& command) {
 
 // Whether the request becomes an operation that can queue behind a series, or a part of one.
 bool MayJoinSeries(const Client& client, const Command& command) {
-  if (command.has(kRunsQueued)) {
-    return std::ranges::all_of(client.queued, [](const QueuedCommand& queued) {
-      return queued.command->route != Route::kSession || queued.command->has(kPrefix);
-    });
-  }
+  if (command.has(kRunsQueued)) return !HasSessionCommands(client.queued);
   if (client.in_multi) return !command.has(kRunsInsideMulti);
   if (command.route == Route::kSession) return command.has(kBeginsMulti);
   return MayRunDistributed(command) && !command.has(kBlocking);

@@ -25,6 +25,8 @@ Dispatched Dispatch(Client* client, Args args);
 // Runs what MULTI queued as one transaction: all that EXEC does after its checks. Clears the
 // client's transaction state.
 void RunTransaction(Client* client, const Command& exec);
+// Whether commands of a transaction run on the client's core, while its reply is put together.
+bool HasSessionCommands(const std::vector<QueuedCommand>& queued);
 // Ends MULTI and forgets what was queued (not WATCH).
 void ResetTransaction(Client* client);
 // WATCH for the keys args[1…]; replies.

@@ -31,7 +31,6 @@ bool Publishes(const QueuedCommand& queued) { return queued.command->publishes()
 struct TransactionRequest {
   std::vector<QueuedCommand> queued;
   std::vector<WatchedKey> watched;
-  uint64_t slot = 0;                    // the place of the reply, if the client has gone on
   bool publishes_on_partition = false;  // see PublishesOnPartition
 
   bool RunsOnPartition(const QueuedCommand& one) const {
@@ -108,11 +107,7 @@ void ReplyAtOnce(Client* client, const TransactionRequest& transaction, Partitio
 // command its bytes from the partition, or what its session handler answers.
 void ReplyTransaction(Client* client, const TransactionRequest& transaction, Partition* partition,
                       const ExecResult* result, std::vector<std::string> replies) {
-  const auto is_session = [](const QueuedCommand& queued) {
-    return queued.command->route == Route::kSession && !queued.command->has(kPrefix);
-  };
-  const std::vector<QueuedCommand>& all = transaction.queued;
-  if (partition != nullptr && std::none_of(all.begin(), all.end(), is_session)) {
+  if (partition != nullptr && !HasSessionCommands(transaction.queued)) {
     ReplyAtOnce(client, transaction, partition, *result, replies);
     return;
   }
@@ -171,9 +166,10 @@ void ReplyAborted(Client* client, Partition* partition, const ExecResult& result
   FinishReply(client, partition, result);
 }
 
-// The outcome of a transaction that ran on another core or node.
+// The outcome of a transaction that ran on another core or node. `slot`: the place of the reply, if
+// the client has gone on; else 0.
 void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t data_commands,
-                  PeerReply outcome) {
+                  uint64_t slot, PeerReply outcome) {
   std::string bytes;
   resp::Writer writer(&bytes, client->protocol);
   if (!outcome.error.empty()) {
@@ -183,12 +179,12 @@ void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t 
   } else {
     // Should replies be missing, the array still has its length.
     outcome.replies.resize(data_commands, "$-1\r\n");
-    if (transaction.slot == 0) {
+    if (slot == 0) {
       return ReplyTransaction(client, transaction, nullptr, nullptr, std::move(outcome.replies));
     }
     WriteReplies(transaction, outcome.replies, &writer);
   }
-  if (transaction.slot != 0) return client->ReplyArrived(transaction.slot, bytes);
+  if (slot != 0) return client->ReplyArrived(slot, bytes);
   client->replies.Begin(nullptr)->append(bytes);
   FinishReply(client);
 }
@@ -283,12 +279,14 @@ bool JudgeQueued(Client* client, TransactionRequest* transaction) {
   return false;
 }
 
-// Moves the commands on keys and the watches into an operation.
-std::shared_ptr<Operation> OperationOf(const Client& client,
-                                       const std::shared_ptr<TransactionRequest>& transaction,
-                                       uint32_t partition, PeerRequestType type, const Once* once) {
-  auto operation = NewOperation(client, partition, type);
-  PeerRequest& request = operation->request;
+// Moves the commands on keys and the watches into the description of an operation.
+Operation::Description DescribeExec(const Client& client,
+                                    const std::shared_ptr<TransactionRequest>& transaction,
+                                    uint32_t partition, PeerRequestType type, const Once* once) {
+  Operation::Description description = Describe(client, partition, type);
+  // Session commands run when the operation is answered, and the client has to wait for them.
+  description.is_pipelined &= !HasSessionCommands(transaction->queued);
+  PeerRequest& request = description.request;
   if (once != nullptr) request.once = *once;
   request.commands.reserve(transaction->queued.size());
   for (QueuedCommand& queued : transaction->queued) {
@@ -299,37 +297,25 @@ std::shared_ptr<Operation> OperationOf(const Client& client,
     request.commands.push_back({queued.command, queued.db, std::move(args)});
   }
   request.watched = std::move(transaction->watched);
-  operation->answer = [home = client.core, id = client.id, transaction,
-                       count = request.commands.size()](PeerReply outcome) {
-    if (Client* const owner = home->FindClient(id)) {
-      ReplyOutcome(owner, *transaction, count, std::move(outcome));
-    }
+  description.answer = [home = client.core, transaction](const Operation& own, PeerReply outcome) {
+    Client* const owner = home->FindClient(own.reply.client);
+    if (owner == nullptr) return;
+    ReplyOutcome(owner, *transaction, own.request.commands.size(), own.reply_slot(),
+                 std::move(outcome));
   };
-  return operation;
+  return description;
 }
 
-// Whether commands of the transaction run on the client's core while the reply is put together.
-bool HasSessionCommands(const TransactionRequest& transaction) {
-  return std::any_of(transaction.queued.begin(), transaction.queued.end(),
-                     [](const QueuedCommand& queued) {
-                       return queued.command->route == Route::kSession &&
-                              !queued.command->has(kPrefix) && queued.refusal.empty();
-                     });
-}
-
-void StartExec(Client* client, TransactionRequest* transaction, Operation* operation) {
-  // Session commands run when the operation is answered, and the client has to wait for them.
-  operation->is_pipelined &= !HasSessionCommands(*transaction);
+void StartExec(Client* client, Operation::Description&& description) {
+  const auto operation = NewOperation(*client, std::move(description));
   operation->Start();
-  if (!GoOnOrHold(client, operation)) return;
-  transaction->slot = ReserveReply(client);
-  operation->answer_gated = nullptr;
+  if (GoOnOrHold(client, operation.get())) operation->AnswerAt(ReserveReply(client));
 }
 
 // A gate that is lost makes the reply one error, so no part of the array may have left. But
 // messages are handed over at once: they have to go out also when their client is gone by then.
 bool AwaitsCommit(const TransactionRequest& transaction) {
-  return HasSessionCommands(transaction) && (transaction.publishes_on_partition ||
+  return HasSessionCommands(transaction.queued) && (transaction.publishes_on_partition ||
                                              std::ranges::none_of(transaction.queued, Publishes));
 }
 
@@ -337,7 +323,7 @@ void AnswerMultiPartitionExec(Client* client,
                               const std::shared_ptr<TransactionRequest>& transaction,
                               const ExecResult& result, std::vector<std::string> replies) {
   if (!result.refusal.empty()) return ReplyRefused(client, result.refusal);
-  if (result.executed && HasSessionCommands(*transaction)) {
+  if (result.executed && HasSessionCommands(transaction->queued)) {
     WhenFinal(
         client, result,
         [transaction, replies = std::move(replies)](Client* owner, std::string_view error) mutable {
@@ -345,7 +331,7 @@ void AnswerMultiPartitionExec(Client* client,
           outcome.error = error;
           const size_t count = replies.size();
           outcome.replies = std::move(replies);
-          ReplyOutcome(owner, *transaction, count, std::move(outcome));
+          ReplyOutcome(owner, *transaction, count, /*slot=*/0, std::move(outcome));
         });
     return;
   }
@@ -370,27 +356,33 @@ void RunMultiPartitionExec(Client* client, const Command& exec,
     Reject(client, &exec, kCrossSlot);
     return;
   }
-  const auto operation =
-      OperationOf(*client, transaction, 0, PeerRequestType::kMultiPartitionExec, once);
+  Operation::Description description =
+      DescribeExec(*client, transaction, 0, PeerRequestType::kMultiPartitionExec, once);
   // If one of these partitions has split since, the operation looks at the keys again.
   const auto keeps_to_keys = [](const QueuedCommand& one) {
     return one.refusal.empty() && !RunsScript(*one.command) && !one.command->needs_every_partition;
   };
   if (!where.any_key && std::ranges::all_of(transaction->queued, keeps_to_keys)) {
-    operation->partitions.assign(where.of_keys.begin(), where.of_keys.end());
+    description.partitions.assign(where.of_keys.begin(), where.of_keys.end());
   }
-  operation->answer_gated = [home = client->core, id = client->id, transaction](
-                                Partition* first, const ExecResult& result,
-                                std::vector<std::string> replies) {
-    Client* const owner = home->FindClient(id);
+  description.answer_gated = [home = client->core, transaction](
+                                 const Operation& own, Partition* first, const ExecResult& result,
+                                 std::vector<std::string> replies) {
+    Client* const owner = home->FindClient(own.reply.client);
     if (owner == nullptr) return;
     AnswerMultiPartitionExec(owner, transaction, result, std::move(replies));
     WaitForAnnouncement(owner, first, result);
   };
-  StartExec(client, transaction.get(), operation.get());
+  StartExec(client, std::move(description));
 }
 
 }  // namespace
+
+bool HasSessionCommands(const std::vector<QueuedCommand>& queued) {
+  return std::ranges::any_of(queued, [](const QueuedCommand& one) {
+    return one.command->route == Route::kSession && !one.command->has(kPrefix);
+  });
+}
 
 void RunTransaction(Client* client, const Command& exec) {
   auto transaction = std::make_shared<TransactionRequest>();
@@ -423,9 +415,8 @@ void RunTransaction(Client* client, const Command& exec) {
   }
   if (partition == nullptr ||
       partition->latches().ObstacleOfWatches(transaction->watched).has_value()) {
-    const auto operation =
-        OperationOf(*client, transaction, number, PeerRequestType::kTransaction, once);
-    return StartExec(client, transaction.get(), operation.get());
+    return StartExec(
+        client, DescribeExec(*client, transaction, number, PeerRequestType::kTransaction, once));
   }
   NoteRunHere(client, partition->id(), MayWrite(requests));
   std::vector<std::string> replies;
@@ -445,8 +436,8 @@ void RunTransaction(Client* client, const Command& exec) {
         client->core->tracking().Remember(client, *one.command, one.args);
       }
     }
-    const auto operation =
-        OperationOf(*client, transaction, partition->id(), PeerRequestType::kTransaction, once);
+    const auto operation = NewOperation(
+        *client, DescribeExec(*client, transaction, number, PeerRequestType::kTransaction, once));
     operation->AdoptSuspended(partition);
     HoldFor(client, operation.get());
   } else if (!result.refusal.empty()) {

@@ -144,17 +144,17 @@ void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
   spread->replies.resize(parts);
   for (size_t i = 0; i < parts; ++i) {
     Part& part = spread->parts[i];
-    const auto operation =
-        NewOperation(*client, part.partition, {&command, client->db, std::move(part.args)}, 0);
+    Operation::Description description =
+        Describe(*client, part.partition, {&command, client->db, std::move(part.args)}, 0);
     if (together.size() > 1) {
-      operation->request.type = PeerRequestType::kMultiPartitionCommand;
-      operation->partitions = together;
-      operation->is_pipelined = false;
+      description.request.type = PeerRequestType::kMultiPartitionCommand;
+      description.partitions = together;
+      description.is_pipelined = false;
     }
-    operation->answer = [home, spread, i](PeerReply reply) {
+    description.answer = [home, spread, i](const Operation&, PeerReply reply) {
       TakePart(home, spread, i, std::move(reply));
     };
-    operation->Start();
+    NewOperation(*client, std::move(description))->Start();
   }
 }
 
@@ -223,14 +223,15 @@ void AskForPages(const Client& client, const std::shared_ptr<ScanWalk>& walk) {
     if (!walk->asked.try_emplace(cursor).second) continue;
     std::vector<std::string_view> args(walk->args.begin(), walk->args.end());
     args[CursorAt(*walk->command)] = cursor;
-    operations.push_back(NewOperation(client, PartitionOfCursor(home->engine(), cursor),
-                                      {walk->command, walk->db, OwnedArgs(args)}, 0));
-    operations.back()->answer = [home, walk, cursor](PeerReply reply) {
+    Operation::Description description = Describe(client, PartitionOfCursor(home->engine(), cursor),
+                                                  {walk->command, walk->db, OwnedArgs(args)}, 0);
+    description.answer = [home, walk, cursor](const Operation&, PeerReply reply) {
       Client* const owner = home->FindClient(walk->client);
       if (owner == nullptr || walk->is_answered) return;
       walk->asked[cursor] = std::move(reply);
       ScanNext(owner, walk);
     };
+    operations.push_back(NewOperation(client, std::move(description)));
   }
   // An answer may come at once.
   for (const auto& operation : operations) operation->Start();

@@ -94,8 +94,9 @@ class Announced final : public GateWaiter {
 }  // namespace
 
 void WaitForRun(Client* client, Partition* partition, const Command& command, Args args) {
+  const uint64_t slot = ReserveReply(client);
   const auto operation = NewOperation(
-      *client, partition->id(), {&command, client->db, OwnedArgs(args)}, ReserveReply(client));
+      *client, Describe(*client, partition->id(), {&command, client->db, OwnedArgs(args)}, slot));
   operation->AdoptSuspended(partition);
   HoldFor(client, operation.get());
 }
@@ -119,8 +120,9 @@ void RunBlocking(Client* client, Partition* partition, const Request& request,
   const ExecResult result = partition->Execute(request, caller, reply, &bytes);
   if (client->waits_for_keys() && (result.blocked || result.suspended)) {
     client->key_wait.kept_args = OwnedArgs(request.args);
-    NewOperation(*client, partition->id(), {request.command, request.db, {}}, reply.slot)
-        ->AdoptBlocked(request.args);
+    Operation::Description description =
+        Describe(*client, partition->id(), {request.command, request.db, {}}, reply.slot);
+    NewOperation(*client, std::move(description))->AdoptBlocked(request.args);
   }
   if (result.blocked) return;
   if (result.suspended) return partition->DeliverWhenOver(reply);
@@ -203,9 +205,10 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
     return;
   }
   if (direct) return RunBlocking(client, partition, request, CallerOf(*client));
-  const auto operation =
-      NewOperation(*client, number, {&command, client->db, OwnedArgs(args)}, ReserveReply(client));
-  if (needs_ends) NameStreamEnds(core, operation.get());
+  Operation::Description description =
+      Describe(*client, number, {&command, client->db, OwnedArgs(args)}, ReserveReply(client));
+  if (needs_ends) NameStreamEnds(core, &description);
+  const auto operation = NewOperation(*client, std::move(description));
   if (may_block) client->WaitForKeys(args, operation->reply.slot);
   operation->Start();
   // A deferred search may come back unanswered after the next request has run.
@@ -219,48 +222,47 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
   Core* const core = client->core;
   // A request that may wait for keys needs a place for its reply at once, by which it is found.
   const uint64_t slot = command.has(kBlocking) ? ReserveReply(client) : 0;
-  const auto operation =
-      NewOperation(*client, partitions.front(), {&command, client->db, {}}, slot);
-  operation->request.type = PeerRequestType::kMultiPartitionCommand;
-  operation->partitions = std::move(partitions);
-  operation->is_pipelined &= slot == 0 && MayRunDistributed(command);
-  operation->answer_gated = [core, own = operation.get()](Partition* first,
-                                                          const ExecResult& result,
-                                                          std::vector<std::string> replies) {
-    Client* const owner = core->FindClient(own->reply.client);
+  // A partition would make its payload around a large argument, without room for the part.
+  const bool may_borrow = core->large_argument.buffer == nullptr;
+  Operation::Description description =
+      Describe(*client, partitions.front(),
+               {&command, client->db, may_borrow ? OwnedArgs() : OwnedArgs(args)}, slot);
+  description.request.type = PeerRequestType::kMultiPartitionCommand;
+  description.partitions = std::move(partitions);
+  description.is_pipelined &= slot == 0 && MayRunDistributed(command);
+  description.answer_gated = [core](const Operation& own, Partition* first,
+                                    const ExecResult& result, std::vector<std::string> replies) {
+    Client* const owner = core->FindClient(own.reply.client);
     if (owner == nullptr) return;
     if (!result.refusal.empty()) {
-      core->CommandRejected(*own->request.commands[0].command, result.refusal);
+      core->CommandRejected(*own.request.commands[0].command, result.refusal);
       replies = {PeerReply::Error(result.refusal).TakeBytes()};
     }
-    if (own->reply.slot != 0) {
-      return AnswerMultiPartitionAt(owner, own->reply.slot, result, std::move(replies[0]));
+    if (own.reply_slot() != 0) {
+      return AnswerMultiPartitionAt(owner, own.reply_slot(), result, std::move(replies[0]));
     }
     AnswerMultiPartition(owner, result, std::move(replies[0]));
     WaitForAnnouncement(owner, first, result);
   };
   if (slot == 0) {
-    operation->answer = [core, when_apart, own = operation.get()](PeerReply reply) {
-      Client* const owner = core->FindClient(own->reply.client);
+    description.answer = [core, when_apart](const Operation& own, PeerReply reply) {
+      Client* const owner = core->FindClient(own.reply.client);
       if (owner == nullptr) return;
       if (when_apart != nullptr && reply.leaders_are_apart) {
-        const PeerCommand& one = own->request.commands[0];
+        const PeerCommand& one = own.request.commands[0];
         return when_apart(owner, *one.command, one.args.args());
       }
-      if (own->reply.slot != 0) return owner->ReplyArrived(own->reply.slot, reply.TakeBytes());
+      if (own.reply_slot() != 0) return owner->ReplyArrived(own.reply_slot(), reply.TakeBytes());
       AnswerMultiPartition(owner, {}, reply.TakeBytes());
     };
   }
-  if (NeedsStreamEnds(*client, command, args)) NameStreamEnds(core, operation.get());
-  // A partition would make its payload around a large argument, without room for the part.
-  const bool may_borrow = core->large_argument.buffer == nullptr;
-  if (!may_borrow) operation->request.commands[0].args = OwnedArgs(args);
+  if (NeedsStreamEnds(*client, command, args)) NameStreamEnds(core, &description);
+  const auto operation = NewOperation(*client, std::move(description));
   operation->Start(may_borrow ? args : Args());
   if (slot != 0) {
     if (!operation->is_answered()) client->WaitForKeys(args, slot);
   } else if (GoOnOrHold(client, operation.get())) {
-    operation->reply.slot = ReserveReply(client);
-    operation->answer_gated = nullptr;
+    operation->AnswerAt(ReserveReply(client));
   }
 }
 

@@ -60,21 +60,26 @@ void AskLeader(const std::shared_ptr<EndsQuestion>& question) {
   const PendingXread& xread = *question->xread;
   Client* const client = xread.core->FindClient(xread.operation->reply.client);
   if (client == nullptr || xread.operation->is_answered()) return;
-  const auto operation = NewOperation(*client, question->partition, PeerRequestType::kTransaction);
+  Operation::Description description =
+      Describe(*client, question->partition, PeerRequestType::kTransaction);
   for (const EndPlace& end : question->ends) {
     const std::string_view words[] = {"XINFO", "STREAM", xread.args[end.key]};
-    operation->request.commands.push_back(
+    description.request.commands.push_back(
         {xread.core->FindCommand(words), client->db, OwnedArgs(words)});
   }
   // The node asks this; the user is judged by its XREAD.
-  operation->request.acl_user.clear();
-  operation->request.acl_allowed_all = operation->tracks_reads = false;
+  description.request.acl_user.clear();
+  description.request.acl_allowed_all = false;
+  description.tracks_reads = false;
   // It has the XREAD's turn, and leaves at once, so that no later write at this node overtakes it.
-  operation->is_ordered = operation->is_pipelined = false;
-  operation->answer = [question](PeerReply told) { TakeEnds(*question, std::move(told)); };
+  description.is_ordered = false;
+  description.is_pipelined = false;
+  description.answer = [question](const Operation&, PeerReply told) {
+    TakeEnds(*question, std::move(told));
+  };
   const Router& router = xread.core->router();
   const uint64_t epoch = router.epoch(question->partition);
-  operation->Start();
+  NewOperation(*client, std::move(description))->Start();
   if (router.held(question->partition) == 0) question->epoch = epoch;
 }
 
@@ -125,7 +130,7 @@ std::vector<EndPlace> FindStreamEnds(const Command& command, Args args) {
   return ends;
 }
 
-void NameStreamEnds(Core* core, Operation* xread) {
+void NameStreamEnds(Core* core, Operation::Description* xread) {
   // A leader before kProtocolWithWaited goes by the time: never less than a millisecond.
   if (!xread->request.IsMultiPartition()) xread->request.waited_ms = 1;
   xread->prepare = [core](std::shared_ptr<Operation> own) { AskForEnds(core, std::move(own)); };

@@ -37,9 +37,9 @@ struct EndPlace {
 // Those of an XREAD with BLOCK; nothing for other requests.
 std::vector<EndPlace> FindStreamEnds(const Command& command, Args args);
 
-// Has ids take the place of `$` before the XREAD goes to the router (Operation::prepare). The
+// Has ids take the place of `$` before the XREAD goes to the router (Description::prepare). The
 // streams' partitions are asked at the same time.
-void NameStreamEnds(Core* core, Operation* xread);
+void NameStreamEnds(Core* core, Operation::Description* xread);
 
 // The id to read from. `told`: the leader's answer to XINFO STREAM, as RESP. `here`: what this node
 // had when the client asked, if that counts. Nothing when the answer is an error of another kind

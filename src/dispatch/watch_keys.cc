@@ -40,11 +40,12 @@ void FinishWatch(Client* client, const Watching& watching) {
 void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
                 std::shared_ptr<Watching> watching) {
   Core* home = client->core;
-  const auto operation = NewOperation(*client, wanted[0].partition, PeerRequestType::kWatch);
-  operation->request.watched = wanted;
+  Operation::Description description =
+      Describe(*client, wanted[0].partition, PeerRequestType::kWatch);
+  description.request.watched = wanted;
   client->Hold();
-  operation->answer = [home, id = client->id, wanted = std::move(wanted),
-                       watching = std::move(watching)](PeerReply outcome) mutable {
+  description.answer = [home, id = client->id, wanted = std::move(wanted),
+                       watching = std::move(watching)](const Operation&, PeerReply outcome) mutable {
     const bool watched = outcome.error.empty() && outcome.revisions.size() == wanted.size();
     Client* owner = home->FindClient(id);
     if (owner == nullptr) {
@@ -74,7 +75,7 @@ void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
     FinishWatch(owner, *watching);
     owner->GateOpened();
   };
-  operation->Start();
+  NewOperation(*client, std::move(description))->Start();
 }
 
 }  // namespace

@@ -161,7 +161,7 @@ void Session::LeaveWithoutWaiting() {
     const engine::Pipeline* const pipeline = core->forwarding().FindPipeline(id);
     if (pipeline == nullptr) return;
     const std::shared_ptr<engine::Operation> last = pipeline->operations.back();
-    if (last->holds_client && last->blocks()) last->Cancel();
+    if (last->holds_client() && last->blocks()) last->Cancel();
     return;
   }
   const uint64_t slot = wait()->slot;

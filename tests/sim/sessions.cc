@@ -86,10 +86,9 @@ std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& pl
   Session& session = sessions_.at(place.client);
   const Request& asked = session.requests[place.slot - 1];
   engine::Forwarding& home = node_->forwarding(place.core);
-  auto operation = std::make_shared<engine::Operation>(&home, place.client);
-  operation->reply = place;
-  operation->is_pipelined = place.client % 4 != 0;
-  engine::PeerRequest& request = operation->request;
+  engine::Operation::Description description{
+      .client = place.client, .slot = place.slot, .is_pipelined = place.client % 4 != 0};
+  engine::PeerRequest& request = description.request;
   request.address = std::to_string(place.client);
   bool has_keys = true;
   for (const Command& command : asked.commands) {
@@ -100,26 +99,28 @@ std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& pl
   if (asked.is_transaction()) {
     request.type = PeerRequestType::kTransaction;
     request.watched = std::exchange(session.watched, {});
-    operation->answer = [this, place](PeerReply reply) {
+    description.answer = [this, place](const engine::Operation&, PeerReply reply) {
       Answer(place, ReplyOfExec(std::move(reply)));
     };
   }
   if (!asked.once.empty()) NameOnce(asked, &request);
   request.partition = node_->GroupOf(asked.partition);
-  if (!has_keys && !asked.is_multi_partition) return operation;
-  operation->partitions = PartitionsOf(node_->map(), home.host().wide_scripts(), request);
-  request.partition = operation->partitions.front();
-  // So that commands of all kinds run as distributed transactions.
-  if (has_keys && node_->options().runs_distributed && rng_.Chance(1, 4)) {
-    operation->partitions = node_->map().partition_ids();
+  if (has_keys || asked.is_multi_partition) {
+    description.partitions = PartitionsOf(node_->map(), home.host().wide_scripts(), request);
+    request.partition = description.partitions.front();
+    // So that commands of all kinds run as distributed transactions.
+    if (has_keys && node_->options().runs_distributed && rng_.Chance(1, 4)) {
+      description.partitions = node_->map().partition_ids();
+    }
   }
-  if (operation->partitions.size() == 1) return operation;
-  request.type = asked.is_transaction() ? PeerRequestType::kMultiPartitionExec
-                                        : PeerRequestType::kMultiPartitionCommand;
-  if (node_->options().mutant == Mutant::kTransactionOvertakes && asked.is_transaction()) {
-    operation->reply.client = home.host().NextClientId();
+  if (description.partitions.size() > 1) {
+    request.type = asked.is_transaction() ? PeerRequestType::kMultiPartitionExec
+                                          : PeerRequestType::kMultiPartitionCommand;
+    if (node_->options().mutant == Mutant::kTransactionOvertakes && asked.is_transaction()) {
+      description.client = home.host().NextClientId();
+    }
   }
-  return operation;
+  return std::make_shared<engine::Operation>(&home, std::move(description));
 }
 
 void Sessions::StartWatch(const ReplyAddress& place) {
@@ -128,13 +129,12 @@ void Sessions::StartWatch(const ReplyAddress& place) {
   const Request& asked = session.requests[place.slot - 1];
   const std::string& name = asked.commands[0][1];
   engine::WatchedKey key{asked.db, name, node_->map().OfKey(name).id, 0};
-  const auto operation =
-      std::make_shared<engine::Operation>(&node_->forwarding(place.core), place.client);
-  operation->request.type = PeerRequestType::kWatch;
-  operation->request.partition = key.partition;
-  operation->request.address = std::to_string(place.client);
-  operation->request.watched = {key};
-  operation->answer = [this, place, key](PeerReply reply) mutable {
+  engine::Operation::Description description{.client = place.client};
+  description.request.type = PeerRequestType::kWatch;
+  description.request.partition = key.partition;
+  description.request.address = std::to_string(place.client);
+  description.request.watched = {key};
+  description.answer = [this, place, key](const engine::Operation&, PeerReply reply) mutable {
     if (!reply.error.empty()) return Answer(place, reply.TakeBytes());
     key.revision = reply.revisions.at(0);
     if (node_->options().mutant != Mutant::kWatchDropped) {
@@ -142,7 +142,8 @@ void Sessions::StartWatch(const ReplyAddress& place) {
     }
     Answer(place, "+OK\r\n");
   };
-  operation->Start();
+  engine::Forwarding& home = node_->forwarding(place.core);
+  std::make_shared<engine::Operation>(&home, std::move(description))->Start();
 }
 
 bool Sessions::ReadsAsFollower(const engine::Operation& operation) {

@@ -47,34 +47,41 @@ void NoteRunHere(Client* client, uint32_t partition, bool writes) {
   client->core->forwarding().NoteRun(client->id, partition, writes);
 }
 
-std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,
-                                        PeerRequestType type) {
-  auto operation = std::make_shared<Operation>(&client.core->forwarding(), client.id);
+Operation::Description Describe(const Client& client, uint32_t partition, PeerRequestType type) {
   const Caller caller = CallerOf(client);
-  operation->request.SetCaller(caller);
-  operation->request.partition = partition;
-  operation->request.type = type;
-  operation->tracks_reads = caller.reader != 0;
-  operation->reads_unconfirmed = caller.unconfirmed;
+  Operation::Description description;
+  description.request.SetCaller(caller);
+  description.request.partition = partition;
+  description.request.type = type;
+  description.client = client.id;
+  description.tracks_reads = caller.reader != 0;
+  description.reads_unconfirmed = caller.unconfirmed;
   // An InternalClient may bypass the dispatcher. A caching client's invalidations depend on when
   // its requests are dispatched.
-  operation->is_pipelined = client.fd >= 0 && client.tracking == nullptr &&
-                            client.core->engine().in_cluster() &&
-                            client.core->AllRead(kProtocolWithSharedTxns);
-  return operation;
+  description.is_pipelined = client.fd >= 0 && client.tracking == nullptr &&
+                             client.core->engine().in_cluster() &&
+                             client.core->AllRead(kProtocolWithSharedTxns);
+  return description;
 }
 
-std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,
-                                        PeerCommand command, uint64_t slot) {
-  auto operation = NewOperation(client, partition, PeerRequestType::kCommand);
-  operation->request.commands.push_back(std::move(command));
-  operation->reply.slot = slot;
-  return operation;
+Operation::Description Describe(const Client& client, uint32_t partition, PeerCommand&& command,
+                                uint64_t slot) {
+  Operation::Description description = Describe(client, partition, PeerRequestType::kCommand);
+  description.request.commands.reserve(1);
+  description.request.commands.push_back(std::move(command));
+  description.slot = slot;
+  return description;
+}
+
+std::shared_ptr<Operation> NewOperation(const Client& client,
+                                        Operation::Description&& description) {
+  return std::make_shared<Operation>(&client.core->forwarding(), std::move(description));
 }
 
 void HoldFor(Client* client, Operation* operation) {
-  operation->holds_client = !operation->is_answered();
-  if (operation->holds_client) client->Hold();
+  if (operation->is_answered()) return;
+  operation->HoldClient();
+  client->Hold();
 }
 
 bool GoOnOrHold(Client* client, Operation* operation) {
@@ -90,12 +97,12 @@ bool GoOnOrHold(Client* client, Operation* operation) {
 
 void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read) {
   if (!client->TakeFollowerSlot(read.address.slot)) return;
-  const auto operation = NewOperation(
-      *client, partition, {read.command, read.db, std::move(read.args)}, read.address.slot);
-  operation->request.no_touch = read.caller.no_touch;
-  operation->request.protocol = read.caller.protocol;
-  operation->tracks_reads = false;  // done when the client asked
-  operation->Start();
+  Operation::Description description =
+      Describe(*client, partition, {read.command, read.db, std::move(read.args)}, read.address.slot);
+  description.request.no_touch = read.caller.no_touch;
+  description.request.protocol = read.caller.protocol;
+  description.tracks_reads = false;  // done when the client asked
+  NewOperation(*client, std::move(description))->Start();
 }
 
 }  // namespace holdfast::engine

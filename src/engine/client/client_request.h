@@ -19,12 +19,13 @@ constexpr std::string_view ShownName(std::string_view name) { return name.substr
 
 // For a request that runs on this core. Valid as long as the client stays as it is.
 Caller CallerOf(const Client& client);
-// An operation of this client, still without its commands, and not started.
-std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,
-                                        PeerRequestType type);
+// The description of an operation of this client, still without its commands.
+Operation::Description Describe(const Client& client, uint32_t partition, PeerRequestType type);
 // The same for one command, whose reply goes to the client's place `slot`.
-std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,
-                                        PeerCommand command, uint64_t slot);
+Operation::Description Describe(const Client& client, uint32_t partition, PeerCommand&& command,
+                                uint64_t slot);
+// An operation on the client's core, not yet started.
+std::shared_ptr<Operation> NewOperation(const Client& client, Operation::Description&& description);
 // Holds the client until the operation, which has started, is answered.
 void HoldFor(Client* client, Operation* operation);
 // The same, unless the client's next requests may queue behind the operation. Returns true if they

@@ -122,7 +122,7 @@ void Forwarding::LeaderChanged(uint32_t partition, bool leads) {
   std::map<uint64_t, std::shared_ptr<Operation>> attempts;  // in the order of their arrival
   for (const auto& [client, pipeline] : pipelines_) {
     const std::shared_ptr<Operation>& one = pipeline.operations.front();
-    if (!leads && one->is_attempt && one->request.partition == partition) attempts[client] = one;
+    if (!leads && one->is_attempt() && one->request.partition == partition) attempts[client] = one;
   }
   for (const auto& [client, one] : attempts) one->GiveBack();
   router_.LeaderChanged(partition);
@@ -183,13 +183,13 @@ void Forwarding::CancelHolding(uint64_t client) {
   const Pipeline* const pipeline = FindPipeline(client);
   if (pipeline == nullptr) return;
   const std::shared_ptr<Operation> last = pipeline->operations.back();
-  if (last->is_pipelined && !last->LetsFollow()) {
+  if (last->is_pipelined() && !last->LetsFollow()) {
     // Much later they might overwrite what the client has written by its next connection.
     constexpr uint64_t kOrphanMs = 250;
     if (pipeline->operations.front()->waits_for_leaders()) return CancelAll(client);
     host_->RunAfter(kOrphanMs, [this, client] { CancelAll(client); });
   }
-  if (last->holds_client && last->request.IsMultiPartition()) last->Cancel();
+  if (last->holds_client() && last->request.IsMultiPartition()) last->Cancel();
 }
 
 void Forwarding::CancelAll(uint64_t client) {
@@ -217,22 +217,24 @@ void Forwarding::NoteRun(uint64_t client, uint32_t partition, bool writes) {
 
 // ---- The node's own operations
 
-std::shared_ptr<Operation> Forwarding::NewOwn(uint32_t partition, PeerRequestType type, Done done) {
-  auto operation = std::make_shared<Operation>(this, 0);
-  operation->request.partition = partition;
-  operation->request.type = type;
-  operation->answer = std::move(done);
-  return operation;
+std::shared_ptr<Operation> Forwarding::NewOwn(PeerRequest request, Operation::Answer answer) {
+  return std::make_shared<Operation>(
+      this, Operation::Description{
+                .request = std::move(request), .is_ordered = false, .answer = std::move(answer)});
 }
 
 void Forwarding::Ask(uint32_t partition, Args args, Done done) {
-  const auto operation = NewOwn(partition, PeerRequestType::kCommand, std::move(done));
-  operation->request.commands.push_back({core_->FindCommand(args), 0, OwnedArgs(args)});
-  operation->Start();
+  PeerRequest request;
+  request.partition = partition;
+  request.commands.push_back({core_->FindCommand(args), 0, OwnedArgs(args)});
+  auto answer = [done = std::move(done)](const Operation&, PeerReply reply) mutable {
+    done(std::move(reply));
+  };
+  NewOwn(std::move(request), std::move(answer))->Start();
 }
 
-Forwarding::Done Forwarding::InLaterTask(Done done) {
-  return [this, done = std::move(done)](PeerReply reply) mutable {
+Operation::Answer Forwarding::InLaterTask(Done done) {
+  return [this, done = std::move(done)](const Operation&, PeerReply reply) mutable {
     host_->Post(number_, [done = std::move(done), reply = std::move(reply)]() mutable {
       done(std::move(reply));
     });
@@ -240,9 +242,12 @@ Forwarding::Done Forwarding::InLaterTask(Done done) {
 }
 
 void Forwarding::SendTxnMessage(uint32_t partition, TxnMessage message, Done done) {
-  auto operation = NewOwn(partition, PeerRequestType::kDistributed, InLaterTask(std::move(done)));
-  AppendFixed64(&operation->request.address, message.id.first);
-  operation->request.txn = std::make_shared<const TxnMessage>(std::move(message));
+  PeerRequest request;
+  request.partition = partition;
+  request.type = PeerRequestType::kDistributed;
+  AppendFixed64(&request.address, message.id.first);
+  request.txn = std::make_shared<const TxnMessage>(std::move(message));
+  auto operation = NewOwn(std::move(request), InLaterTask(std::move(done)));
   // The sender may be in the middle of something in a partition of this core.
   if (host_->FindPartition(partition) == nullptr) return operation->Start();
   host_->Post(number_, [operation = std::move(operation)] { operation->Start(); });
@@ -278,13 +283,13 @@ std::shared_ptr<Coordinator> Forwarding::NewCoordinator(std::vector<Coordinator:
                                                          TellsChanges(), std::move(ended)});
 }
 
-std::shared_ptr<Operation> Forwarding::NewAttempt(PeerRequest request, Done done) {
-  auto operation = std::make_shared<Operation>(this, host_->NextClientId());
-  operation->reply.slot = 1;  // 0 is its place in the queues of partitions
-  operation->request = std::move(request);
-  operation->is_attempt = true;
-  operation->answer = std::move(done);
-  return operation;
+std::shared_ptr<Operation> Forwarding::NewAttempt(PeerRequest request, Operation::Answer answer) {
+  return std::make_shared<Operation>(
+      this, Operation::Description{.request = std::move(request),
+                                   .client = host_->NextClientId(),
+                                   .slot = 1,  // 0 is its place in the queues of partitions
+                                   .is_attempt = true,
+                                   .answer = std::move(answer)});
 }
 
 void Forwarding::Unwatch(std::vector<WatchedKey> watched) {
@@ -302,9 +307,11 @@ void Forwarding::Unwatch(std::vector<WatchedKey> watched) {
 }
 
 void Forwarding::SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched) {
-  const auto operation = NewOwn(partition, PeerRequestType::kUnwatch, [](const PeerReply&) {});
-  operation->request.watched = std::move(watched);
-  operation->Start();
+  PeerRequest request;
+  request.partition = partition;
+  request.type = PeerRequestType::kUnwatch;
+  request.watched = std::move(watched);
+  NewOwn(std::move(request), [](const Operation&, const PeerReply&) {})->Start();
 }
 
 // ---- Cores and leaders
@@ -453,16 +460,20 @@ void Forwarding::RunSeries(uint32_t home, uint64_t caller, std::vector<PeerReque
   Operation::Series series;
   series.reserve(requests.size());
   for (PeerRequest& request : requests) {
-    Operation& one = *series.emplace_back(std::make_shared<Operation>(this, client));
-    one.is_attempt = one.is_pipelined = true;
-    one.answer = [this, place = ReplyAddress{home, caller, request.id}](PeerReply reply) {
+    const ReplyAddress place{home, caller, request.id};
+    auto answer = [this, place](const Operation&, PeerReply reply) {
       if (place.client != 0) return ReplyToPeer(place, std::move(reply));
       reply.id = place.slot;
       AtCore(place.core, [reply = std::move(reply)](Forwarding& sender) mutable {
         sender.delegations_.OnReply(0, std::move(reply));
       });
     };
-    one.request = std::move(request);
+    series.push_back(
+        std::make_shared<Operation>(this, Operation::Description{.request = std::move(request),
+                                                                 .client = client,
+                                                                 .is_pipelined = true,
+                                                                 .is_attempt = true,
+                                                                 .answer = std::move(answer)}));
   }
   Operation::StartAll(series);
 }

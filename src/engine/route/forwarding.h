@@ -112,8 +112,8 @@ class Forwarding final : public RouterHost {
   // A coordinator on this core, not yet started; see Coordinator::Task.
   std::shared_ptr<Coordinator> NewCoordinator(std::vector<Coordinator::Member> members,
                                               absl::AnyInvocable<void()> ended);
-  // An operation, not yet started, for a multi-partition request of another one (is_attempt).
-  std::shared_ptr<Operation> NewAttempt(PeerRequest request, Done done);
+  // An operation, not yet started, that makes one attempt for another one's multi-partition request.
+  std::shared_ptr<Operation> NewAttempt(PeerRequest request, Operation::Answer answer);
   // Ends the watches of these keys, wherever they are.
   void Unwatch(std::vector<WatchedKey> watched);
 
@@ -184,9 +184,9 @@ class Forwarding final : public RouterHost {
   }
   Status OnReplyItem(uint64_t link, std::string_view bytes);
   Status OnNoticeItem(uint64_t link, std::string_view bytes);
-  std::shared_ptr<Operation> NewOwn(uint32_t partition, PeerRequestType type, Done done);
+  std::shared_ptr<Operation> NewOwn(PeerRequest request, Operation::Answer answer);
   // Wraps `done`, so that it is never called from code that is using a partition.
-  Done InLaterTask(Done done);
+  Operation::Answer InLaterTask(Done done);
   void SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched);
   // On the partition's core: a request from RunHere, and the way of its result to its own core.
   void RunFor(std::shared_ptr<Routed> routed);

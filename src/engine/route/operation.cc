@@ -21,9 +21,23 @@ bool StartsMoves(const PeerRequest& request) {
 
 }  // namespace
 
-Operation::Operation(Forwarding* home, uint64_t client)
-    : is_ordered(client != 0), home_(*home), host_(home->host()) {
-  reply = {home->number(), client, 0};
+Operation::Operation(Forwarding* home, Description&& description)
+    : Routed{.request = std::move(description.request),
+             .reply = {home->number(), description.client, description.slot}},
+      home_(*home),
+      host_(home->host()),
+      is_ordered_(description.is_ordered),
+      is_pipelined_(description.is_pipelined),
+      is_attempt_(description.is_attempt),
+      tracks_reads_(description.tracks_reads),
+      reads_unconfirmed_(description.reads_unconfirmed),
+      answer_(std::move(description.answer)),
+      answer_gated_(std::move(description.answer_gated)),
+      prepare_(std::move(description.prepare)),
+      reply_slot_(description.slot),
+      partitions_(std::move(description.partitions)) {
+  CHECK(is_ordered_ ? reply.client != 0 : !is_pipelined_);
+  CHECK(answer_ != nullptr || request.IsCommand());
 }
 
 Operation::~Operation() = default;
@@ -32,10 +46,9 @@ Operation::~Operation() = default;
 
 void Operation::Init(Args borrowed) {
   CHECK(state_ == State::kNew);
-  CHECK(is_ordered || !is_pipelined);
   const RetryState::Kind kind = RetryState::Kind::Of(request, borrowed);
   // The clock is read only for requests whose age matters.
-  const bool is_timed = kind.blocks || (is_attempt && kind.has_receipt);
+  const bool is_timed = kind.blocks || (is_attempt_ && kind.has_receipt);
   retry = RetryState(kind, is_timed ? home_.NowMs() - request.waited_ms : 0);
   for (const PeerCommand& one : request.commands) has_scripts_ |= RunsScript(*one.command);
 }
@@ -63,7 +76,7 @@ void Operation::Start(Args borrowed) {
 void Operation::StartAll(const Series& series) {
   CHECK(!series.empty());
   for (const std::shared_ptr<Operation>& one : series) {
-    CHECK(one->is_attempt && one->reply.client == series.front()->reply.client);
+    CHECK(one->is_attempt_ && one->reply.client == series.front()->reply.client);
     one->Init({});
     one->Enter(State::kQueued);
     one->JoinPipeline();
@@ -83,6 +96,19 @@ void Operation::AdoptSuspended(Partition* partition) {
   AwaitRun(partition);
 }
 
+void Operation::HoldClient() {
+  CHECK(state_ != State::kNew && !is_answered());
+  CHECK(!holds_client_ && !is_attempt_);
+  holds_client_ = true;
+}
+
+void Operation::AnswerAt(uint64_t slot) {
+  CHECK(state_ != State::kNew && !is_answered());
+  CHECK(is_pipelined_ && !holds_client_ && reply_slot_ == 0);
+  reply_slot_ = slot;
+  answer_gated_ = nullptr;
+}
+
 void Operation::KeepArgs() {
   if (borrowed_.empty()) return;
   request.commands[0].args = OwnedArgs(borrowed_);
@@ -100,7 +126,7 @@ void Pipeline::CheckInvariants() const {
     last_number = one->number_;
     CHECK(one->state_ != OperationState::kNew && !one->is_answered());
     CHECK(one->borrowed_.empty());
-    CHECK(one->is_attempt == operations.front()->is_attempt);
+    CHECK(one->is_attempt_ == operations.front()->is_attempt_);
     CHECK(!one->blocks() || one == operations.back());
     CHECK(!one->is_in_key_queues_ || (one->blocks() && one->request.IsMultiPartition()));
   }
@@ -108,7 +134,7 @@ void Pipeline::CheckInvariants() const {
 
 void Operation::JoinPipeline() {
   CHECK(pipeline_ == nullptr);
-  if (!is_ordered) return;
+  if (!is_ordered_) return;
   pipeline_ = &home_.PipelineOf(reply.client);
   std::list<std::shared_ptr<Operation>>& operations = pipeline_->operations;
   // A blocking request holds its client. Forwarding::FindBlocking and the router rely on that.
@@ -142,8 +168,8 @@ bool Operation::IsExclusive() const {
 
 // The requests behind an EXEC run after it, in whatever partition.
 bool Operation::StopsOthers() const {
-  return IsExclusive() || is_attempt ||
-         (is_pipelined && request.type == PeerRequestType::kTransaction);
+  return IsExclusive() || is_attempt_ ||
+         (is_pipelined_ && request.type == PeerRequestType::kTransaction);
 }
 
 // A lane keeps its requests in order, and the lanes of one map have no key in common. The operations
@@ -157,15 +183,9 @@ bool Operation::HasTurn() const {
   return previous == nullptr || previous->LetsFollow();
 }
 
-bool Operation::IsFirstOrBehindLane() const {
-  const Operation* const previous = Previous();
-  if (previous == nullptr) return true;
-  return previous->state_ == State::kRouted && !previous->request.IsMultiPartition();
-}
-
 bool Operation::IsTakenAlong(State state) const {
   const Operation* const previous = Previous();
-  return previous != nullptr && previous->state_ == state && is_pipelined && !blocks();
+  return previous != nullptr && previous->state_ == state && is_pipelined_ && !blocks();
 }
 
 void Operation::WakeNext() {
@@ -174,7 +194,7 @@ void Operation::WakeNext() {
 }
 
 bool Operation::IsPaused() {
-  const bool has_waited_for_series = was_queued_ && is_pipelined && !is_attempt && !blocks();
+  const bool has_waited_for_series = was_queued_ && is_pipelined_ && !is_attempt_ && !blocks();
   // A write that may have run goes on, since the time for its repetition is limited.
   return has_waited_for_series && !retry.may_have_run() && host_.IsPaused(*this);
 }
@@ -213,7 +233,7 @@ void Operation::Attempt() {
   if (NoticeEndOfWait()) return;
   if (cancel == PeerCancelMode::kGone) return Finish(GiveUp());
   Enter(State::kQueued);
-  if (tracks_reads) TrackReads();
+  if (tracks_reads_ && !has_tracked_reads_) TrackReads();
   if (!HasTurn()) {
     was_queued_ = true;
     return;
@@ -221,7 +241,7 @@ void Operation::Attempt() {
   is_paused_ = IsPaused();
   if (is_paused_) return retry.RenewDeadline();
   if (IsOvertakenInSeries()) return Refuse(kOvertaken);
-  if (request.IsMultiPartition() || is_attempt) return AttemptMultiPartition();
+  if (request.IsMultiPartition() || is_attempt_) return AttemptMultiPartition();
   if (host_.map().IsSealed(request.partition) && FollowsKeys()) {
     FollowKeys();
     // The caller may be using a partition, and expects that no core is locked.
@@ -237,7 +257,7 @@ void Operation::Attempt() {
 
 // Before the request leaves, so that a change which is committed after its read is reported.
 void Operation::TrackReads() {
-  tracks_reads = false;
+  has_tracked_reads_ = true;
   KeepArgs();
   request.asks_reads = has_scripts_ && request.type == PeerRequestType::kCommand;
   host_.TrackReads(*this);
@@ -245,16 +265,16 @@ void Operation::TrackReads() {
 
 bool Operation::FollowsKeys() const {
   if (request.type == PeerRequestType::kTransaction) return true;
-  if (request.type != PeerRequestType::kCommand || answer != nullptr) return false;
+  if (request.type != PeerRequestType::kCommand || answer_ != nullptr) return false;
   const Route route = request.commands[0].command->route;
   return route != Route::kPartition && route != Route::kSession;
 }
 
 void Operation::FollowKeys() {
   CHECK(state_ == State::kQueued && members_.empty());
-  partitions = PartitionsOf(host_.map(), host_.wide_scripts(), request);
-  request.partition = partitions.front();
-  if (partitions.size() == 1) return;
+  partitions_ = PartitionsOf(host_.map(), host_.wide_scripts(), request);
+  request.partition = partitions_.front();
+  if (partitions_.size() == 1) return;
   request.type = request.IsCommand() ? PeerRequestType::kMultiPartitionCommand
                                      : PeerRequestType::kMultiPartitionExec;
 }
@@ -267,13 +287,13 @@ void Operation::OnPrepared() {
 }
 
 void Operation::Submit() {
-  CHECK(state_ == State::kQueued && IsFirstOrBehindLane());
+  CHECK(state_ == State::kQueued && HasTurn());
   CHECK(borrowed_.empty() && !is_in_key_queues_);
-  CHECK_MSG(!is_attempt, "only the client's node sends a request on");
-  if (prepare != nullptr) {
+  CHECK_MSG(!is_attempt_, "only the client's node sends a request on");
+  if (prepare_ != nullptr) {
     Enter(State::kPreparing);
     was_prepared_ = true;
-    auto call = std::exchange(prepare, nullptr);
+    auto call = std::exchange(prepare_, nullptr);
     return call(shared_from_this());
   }
   if (has_scripts_) {
@@ -299,7 +319,7 @@ void Operation::OnReply(PeerReply&& result) {
   // This node has to have heard of the change by the time of the reply. As the leader it has.
   const bool has_listeners = writes() && (host_.has_caching_clients() || StartsMoves(request));
   if (!has_listeners || home_.Leads(request.partition)) return Finish(std::move(result));
-  FinishAfterCaches(std::move(result), has_several ? partitions : std::vector{request.partition});
+  FinishAfterCaches(std::move(result), has_several ? partitions_ : std::vector{request.partition});
 }
 
 void Operation::OnSealed() {
@@ -360,7 +380,7 @@ void Operation::Unblock(bool with_error, Found found) {
   // nothing, which takes an earlier wait to know, and a leader to keep in a receipt. Only the sender
   // of an attempt knows whether an earlier one may have run.
   const bool may_time_out = (was_prepared_ || retry.has_waited()) && !retry.kind().has_receipt;
-  if (is_attempt || !(with_error || may_time_out)) return found(false);
+  if (is_attempt_ || !(with_error || may_time_out)) return found(false);
   cancel = mode;
   Finish(GiveUp());
   found(true);
@@ -425,15 +445,15 @@ void Operation::Finish(PeerReply&& result) {
   if (is_answered()) return;
   retry.Correct(request, &result);
   if (retry.may_have_run()) home_.txn_queue().NoteDoubt();
-  if (is_attempt && pipeline_ != nullptr) NoteInSeries(result);
+  if (is_attempt_ && pipeline_ != nullptr) NoteInSeries(result);
   End();
-  if (answer != nullptr) {
-    auto call = std::exchange(answer, nullptr);
-    call(std::move(result));
+  if (answer_ != nullptr) {
+    auto call = std::exchange(answer_, nullptr);
+    call(*this, std::move(result));
   } else {
     host_.Reply(*this, std::move(result));
   }
-  if (holds_client) host_.Release(reply.client);
+  if (holds_client_) host_.Release(reply.client);
 }
 
 void Operation::End() {
@@ -441,7 +461,7 @@ void Operation::End() {
   LeavePipeline();
   if (is_in_key_queues_) Wake(home_);  // to leave the queues of its keys
   // A transaction on one partition ends its watches where it runs.
-  if (request.type == PeerRequestType::kMultiPartitionExec && !is_attempt && !has_unwatched_) {
+  if (request.type == PeerRequestType::kMultiPartitionExec && !is_attempt_ && !has_unwatched_) {
     home_.Unwatch(std::move(request.watched));
   }
 }

@@ -71,32 +71,44 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
  public:
   using Found = absl::AnyInvocable<void(bool found)>;
 
-  // `client`: the connection; 0 for the node's own questions, which have no order.
-  Operation(Forwarding* home, uint64_t client);
-  ~Operation();
+  // Both get the operation, which has been answered.
+  using Answer = absl::AnyInvocable<void(const Operation&, PeerReply)>;
+  using GatedAnswer = absl::AnyInvocable<void(const Operation&, Partition* first, const ExecResult&,
+                                              std::vector<std::string> replies)>;
+  using Prepare = absl::AnyInvocable<void(std::shared_ptr<Operation>)>;
 
-  // ---- Set before the start, as are `request` and `reply.slot`.
-  // Takes the reply, which is final. Null: a command's reply goes to RouteHost::Reply.
-  absl::AnyInvocable<void(PeerReply)> answer;
-  // Takes the result of a local transaction instead of `answer`, under the core locks and before
-  // the gates open, so that the client goes on meanwhile. `first` ran the commands. May be null.
-  absl::AnyInvocable<void(Partition* first, const ExecResult&, std::vector<std::string> replies)>
-      answer_gated;
-  // Called once before the request first goes to the router, to change its arguments. OnPrepared or
-  // OnServed has to follow. May be null.
-  absl::AnyInvocable<void(std::shared_ptr<Operation>)> prepare;
-  // The ids that a multi-partition request needs, in rising order. Empty: they are to be found.
-  std::vector<uint32_t> partitions;
-  bool is_ordered;                 // it takes its turn in the connection's Pipeline
-  bool tracks_reads = false;       // see RouteHost::TrackReads
-  bool reads_unconfirmed = false;  // see Caller
-  // Another operation owns the request, and has sent it here as one attempt. That one gets it back
-  // if it has to go to another node, and ends its watches.
-  bool is_attempt = false;
-  // The connection's next requests may be dispatched before its reply, and go along with it.
-  bool is_pipelined = false;
-  // Set after the start: RouteHost::Release is to be called after the reply.
-  bool holds_client = false;
+  // All that an operation is told. Nothing of it is changed from outside afterwards.
+  struct Description {
+    PeerRequest request = {};
+    // The connection, and its place for the reply. Client 0: the node itself asks. Slot 0: there is
+    // no place, or none yet (AnswerAt).
+    uint64_t client = 0;
+    uint64_t slot = 0;
+    // The ids that a multi-partition request needs, in rising order. Empty: they are to be found.
+    std::vector<uint32_t> partitions = {};
+    // It takes its turn in the connection's Pipeline. REQUIRES: there is a client.
+    bool is_ordered = true;
+    // The connection's next requests may be dispatched before its reply, and go along with it.
+    bool is_pipelined = false;
+    // Another operation owns the request, and has sent it here as one attempt. That one gets it back
+    // if it has to go to another node, and ends its watches.
+    bool is_attempt = false;
+    bool tracks_reads = false;       // see RouteHost::TrackReads
+    bool reads_unconfirmed = false;  // see Caller
+
+    // ---- Each of these is called once at most, and may be null.
+    // Takes the reply, which is final. Null: a command's reply goes to RouteHost::Reply.
+    Answer answer = nullptr;
+    // Takes the result of a local transaction instead of `answer`, under the core locks and before
+    // the gates open, so that the client goes on meanwhile. `first` ran the commands.
+    GatedAnswer answer_gated = nullptr;
+    // Completes the request's arguments before it first goes to the router. OnPrepared or OnServed
+    // has to follow.
+    Prepare prepare = nullptr;
+  };
+
+  Operation(Forwarding* home, Description&& description);
+  ~Operation();
 
   // ---- The start: one of these four. The reply may come before they return.
   // `borrowed`: the arguments of a multi-partition command, which are copied only if it has to
@@ -110,6 +122,18 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // The request ran at once, and was suspended. Under the partition's core lock.
   void AdoptSuspended(Partition* partition);
 
+  // ---- After the start, while there is no reply: the client waits for it, or goes on.
+  // Has RouteHost::Release called after the reply.
+  void HoldClient();
+  // Notes the place that the client has reserved for the reply, before it has gone on. The reply
+  // can't be appended to the client's others any more, so `answer_gated` is dropped.
+  void AnswerAt(uint64_t slot);
+
+  bool is_attempt() const { return is_attempt_; }
+  bool is_pipelined() const { return is_pipelined_; }
+  bool holds_client() const { return holds_client_; }
+  // The place of the reply, by the description or by AnswerAt; 0: there is none.
+  uint64_t reply_slot() const { return reply_slot_; }
   bool is_answered() const { return state_ == State::kAnswered; }
   // Whether it may use any partition, so that the connection's other requests can't run beside it.
   bool IsExclusive() const;
@@ -141,7 +165,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void Unblock(bool with_error, Found found);
   // The client is gone. The request gets no further attempt, and waits for no key.
   void Cancel();
-  // Returns an attempt to its sender, unless it is running. REQUIRES: is_attempt.
+  // Returns an attempt to its sender, unless it is running. REQUIRES: is_attempt().
   void GiveBack();
 
  private:
@@ -168,9 +192,6 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   Operation* Next() const;
   // Whether it may make an attempt of its own, as far as the order of its connection goes.
   bool HasTurn() const;
-  // The part of HasTurn that doesn't depend on the map. Another thread may replace that at any
-  // moment, so a check can rely only on this part.
-  bool IsFirstOrBehindLane() const;
   // Whether the previous operation has begun an attempt in this state, and takes this one along.
   bool IsTakenAlong(State state) const;
   void WakeNext();
@@ -198,7 +219,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void UnblockAt(uint32_t id, bool with_error, Found found);
   // The partition that ends the request's wait for keys, when its time is up or the client asks.
   uint32_t PartitionOfWait() const { return is_in_key_queues_ ? timed_at_ : request.partition; }
-  // Answers when caching clients have been told of the changes in these partitions.
+  // Answers when caching clients have been told of the changes in the partitions `changed`.
   void FinishAfterCaches(PeerReply result, std::vector<uint32_t> changed);
   // Answers with an error that says that nothing was applied, if that is true of all attempts.
   void Refuse(std::string_view why);
@@ -216,7 +237,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void KeepGathered();
   // Runs the local transaction once the connection's earlier operations have run.
   void RunBehindEarlier();
-  // Fills `members_` and `cores_`, and `partitions` if that is empty.
+  // Fills `members_` and `cores_`, and `partitions_` if that is empty.
   void FindPartitions();
   void ForgetPartitions();
   void AddOwnPartition();
@@ -245,12 +266,10 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // The slot of each key that the request names.
   const std::vector<uint16_t>& Slots();
   // Whether the request is fit for a series or a shared transaction.
-  bool IsFitToShare();
-  // The same, and the present map allows it.
   bool MayShare();
   // Whether the previous operation may take this one along now.
   bool MayGoAlong();
-  // This operation and those behind it that fit. REQUIRES: IsFitToShare.
+  // This operation and those behind it that fit. REQUIRES: MayShare.
   Series SeriesOf(absl::FunctionRef<bool(Operation&)> fits);
   // Whether that node can run the request without a distributed transaction.
   bool RunsAt(raft::NodeId node);
@@ -300,7 +319,22 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
 
   Forwarding& home_;
   RouteHost& host_;
+
+  // ---- See Description.
+  const bool is_ordered_;
+  const bool is_pipelined_;
+  const bool is_attempt_;
+  const bool tracks_reads_;
+  const bool reads_unconfirmed_;
+  Answer answer_;
+  GatedAnswer answer_gated_;
+  Prepare prepare_;
+
   State state_ = State::kNew;
+  bool holds_client_ = false;
+  // Apart from `reply`, which another core may be reading by the time of AnswerAt.
+  uint64_t reply_slot_;
+  bool has_tracked_reads_ = false;
   bool has_scripts_ = false;
   bool was_prepared_ = false;     // `prepare` was called, which counts as the start of its wait
   uint32_t map_epoch_ = 0;        // of the map by which it was submitted to the router
@@ -318,7 +352,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
 
   // ---- Of a multi-partition request, and of any attempt.
   Args borrowed_;  // the command's arguments during Start; empty: the request has them
-  // The object of each of `partitions`, valid while the map has it. Empty: they are to be found.
+  std::vector<uint32_t> partitions_;  // see Description; they change with splits and merges
+  // The object of each of `partitions_`, valid while the map has it. Empty: they are to be found.
   std::vector<Partition*> members_;
   std::vector<uint32_t> cores_;  // of `members_`, in rising order, each once
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none

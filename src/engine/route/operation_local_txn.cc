@@ -27,7 +27,7 @@ class Operation::Waker final : public KeyWaiter {
 };
 
 void Operation::LockCores() {
-  CHECK(!members_.empty() && members_.size() == partitions.size());
+  CHECK(!members_.empty() && members_.size() == partitions_.size());
   // All threads take the locks in this order, which prevents deadlocks.
   CHECK(std::ranges::adjacent_find(cores_, std::greater_equal()) == cores_.end());
   host_.LockCores(cores_);
@@ -37,11 +37,11 @@ void Operation::LockCores() {
 // earlier ones in its partitions. The others wait until these are answered, since one of these may
 // have to run again.
 void Operation::RunLocalTxns() {
-  CHECK(IsFirstOrBehindLane());
+  CHECK(HasTurn());
   constexpr int64_t kLongestMs = 5;
   const int64_t until_ms = Next() == nullptr ? 0 : home_.NowMs() + kLongestMs;
   const bool is_first = Previous() == nullptr;
-  const size_t most_bytes = is_attempt ? Pipeline::kMostReplyBytes : SIZE_MAX;
+  const size_t most_bytes = is_attempt_ ? Pipeline::kMostReplyBytes : SIZE_MAX;
   size_t reply_bytes = 0;
   const bool has_run = RunLocalTxn(/*may_wait=*/true, &reply_bytes);
   if (!has_run || !is_first) return;
@@ -49,8 +49,8 @@ void Operation::RunLocalTxns() {
     if (reply_bytes > most_bytes || home_.NowMs() >= until_ms) return;
     // A client's request on one partition goes through its lane. One with `answer_gated` has no
     // place for its reply yet.
-    const bool runs_this_way = is_attempt || next->request.IsMultiPartition();
-    if (!runs_this_way || next->answer_gated != nullptr) return;
+    const bool runs_this_way = is_attempt_ || next->request.IsMultiPartition();
+    if (!runs_this_way || next->answer_gated_ != nullptr) return;
     if (!next->MayGoAlong() || !next->RunsAt(host_.node_id())) return;
     CHECK(next->IsTakenAlong(State::kRunning));
     const std::shared_ptr<Operation> kept = next->shared_from_this();  // in case it is refused
@@ -77,7 +77,7 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   const auto is_large = [&](Partition* one) { return one->participant().IsTooLarge(requests[0]); };
   if (blocks() && Family() == PartitionStanding::kGathered &&
       std::ranges::any_of(members_, is_large)) {
-    host_.ColocateLeaders(partitions, /*required=*/true);
+    host_.ColocateLeaders(partitions_, /*required=*/true);
   }
   retry.RenewDeadline();
   BeginAttempt(home_.NowMs());
@@ -86,18 +86,18 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
     return false;
   }
   Caller caller = request.MakeCaller();
-  caller.unconfirmed = reads_unconfirmed;
+  caller.unconfirmed = reads_unconfirmed_;
   caller.in_transaction = !request.IsCommand();
   caller.retry = is_in_key_queues_;
   if (Previous() != nullptr) {
-    for (const uint32_t id : partitions) home_.NoteRun(reply.client, id, writes());
+    for (const uint32_t id : partitions_) home_.NoteRun(reply.client, id, writes());
   }
   const auto own = std::ranges::find(members_, &home_.core(), &Partition::host);
   Partition* const first = own == members_.end() ? members_.front() : *own;
   std::vector<std::string> replies;
   const auto local_txn =
       request.IsMultiPartition() ? std::make_shared<LocalTxn>(members_, first) : nullptr;
-  CHECK(local_txn != nullptr || (is_attempt && members_.size() == 1));
+  CHECK(local_txn != nullptr || (is_attempt_ && members_.size() == 1));
   const ExecResult result =
       request.type == PeerRequestType::kCommand
           ? first->Execute(requests[0], caller, {}, &replies.emplace_back())
@@ -109,7 +109,7 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
     return false;
   }
   LeaveKeyQueues();
-  if (!is_attempt && !has_unwatched_) {
+  if (!is_attempt_ && !has_unwatched_) {
     has_unwatched_ = true;
     for (const WatchedKey& key : request.watched) {
       local_txn->Of(KeySlot(key.key))->Unwatch(key.db, key.key);
@@ -120,7 +120,7 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
     return false;
   }
   Enter(State::kRunning);
-  if (!is_pipelined) LeavePipeline();  // it won't run again
+  if (!is_pipelined_) LeavePipeline();  // it won't run again
   for (const std::string& one : replies) *reply_bytes += one.size();
   OnRun(first, /*is_home=*/true, result, std::move(replies));
   // A request with ONCE that has written nothing has no receipt, and may be repeated (EndsSeries).
@@ -228,7 +228,7 @@ void Operation::Block(const LocalTxn::Blocked& blocked) {
       timed_at_ = member->id();
       entry.once = request.once;
       // When its node asks again, that attempt takes the place of this one (TakeMarked).
-      if (is_attempt) entry.caller.author = request.author;
+      if (is_attempt_) entry.caller.author = request.author;
       if (wait.timeout_ms > 0) {
         entry.deadline_ms = std::max(now_ms + 1, retry.began_ms() + wait.timeout_ms);
       }
@@ -253,7 +253,7 @@ bool Operation::NoticeEndOfWait() {
   if (!is_in_key_queues_) return false;
   LockCores();
   const auto at =
-      static_cast<size_t>(std::ranges::find(partitions, timed_at_) - partitions.begin());
+      static_cast<size_t>(std::ranges::find(partitions_, timed_at_) - partitions_.begin());
   CHECK(at < members_.size());
   // A partition that a split has taken off the map ends no wait. The request follows its keys.
   if (host_.map().Find(timed_at_) == nullptr) return false;
@@ -269,7 +269,7 @@ void Operation::LeaveKeyQueues() {
   LockCores();
   for (size_t i = 0; i < members_.size(); ++i) {
     // A partition in which it waits for no key may have gone without waking it.
-    if (host_.map().Find(partitions[i]) != nullptr) members_[i]->waits().EndWait(reply);
+    if (host_.map().Find(partitions_[i]) != nullptr) members_[i]->waits().EndWait(reply);
   }
 }
 
@@ -300,18 +300,18 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
   // Only Finish can correct a reply for an earlier attempt that may have run.
   const bool may_repeat = result.repeat == Repeat::kAtNextLeader;
   const bool is_last_word = !may_repeat && !retry.may_have_run();
-  if (is_home && is_last_word && answer_gated != nullptr) {
+  if (is_home && is_last_word && answer_gated_ != nullptr) {
     if (is_answered()) return;
     CHECK(state_ == State::kRunning);
     End();
-    answer_gated(first, result, std::move(replies));
-    if (holds_client) host_.Release(reply.client);
+    answer_gated_(*this, first, result, std::move(replies));
+    if (holds_client_) host_.Release(reply.client);
     return;
   }
   auto take = [self = shared_from_this(), may_repeat, wrote = result.is_write,
                outcome = OutcomeOf(result, std::move(replies))](std::string_view lost) mutable {
     const bool is_lost_read = !lost.empty() && !wrote;
-    if (self->is_attempt && (may_repeat || is_lost_read)) {
+    if (self->is_attempt_ && (may_repeat || is_lost_read)) {
       self->Finish(PeerReply::GivenBack());
     } else if (may_repeat) {
       self->Retry(Attempted::kNotRun, self->home_.NowMs());

@@ -30,20 +30,20 @@ void Operation::AttemptMultiPartition() {
     if (MayBeSuperseded() || (pipeline_ != nullptr && pipeline_->is_broken)) return GiveBack();
   }
   const SlotMap& map = host_.map();
-  if (!std::ranges::all_of(partitions, [&map](uint32_t id) { return map.Serves(id); })) {
+  if (!std::ranges::all_of(partitions_, [&map](uint32_t id) { return map.Serves(id); })) {
     // One of its partitions has been split or merged.
-    if (is_attempt && blocks()) return GiveBack();
+    if (is_attempt_ && blocks()) return GiveBack();
     ForgetPartitions();
     needs_one_node_ = false;  // it finds out anew, and for which partitions
   }
   if (members_.empty()) FindPartitions();
   if (!request.IsMultiPartition() && !RunsAt(host_.node_id())) return GiveBack();
   if (Family() == PartitionStanding::kGathered && !IsLoneSearch()) KeepGathered();
-  if (!home_.LeadsAll(partitions) || !MayRunLocal()) return GoElsewhere();
+  if (!home_.LeadsAll(partitions_) || !MayRunLocal()) return GoElsewhere();
   // Requests that the router still has for these partitions came earlier, and have to run first.
   const Router& router = home_.router();
   const auto is_busy = [&router](uint32_t id) { return router.busy(id); };
-  if (!router.idle() && std::ranges::any_of(partitions, is_busy)) return WaitForLeaders();
+  if (!router.idle() && std::ranges::any_of(partitions_, is_busy)) return WaitForLeaders();
   Previous() == nullptr ? RunLocalTxns() : RunBehindEarlier();
 }
 
@@ -53,7 +53,7 @@ void Operation::KeepGathered() {
   const bool waits_in_memory =
       blocks() && !home_.core().AllRead(kProtocolWithSharedTxns) &&
       (members_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
-  if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partitions, /*required=*/true);
+  if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partitions_, /*required=*/true);
 }
 
 void Operation::RunBehindEarlier() {
@@ -61,7 +61,7 @@ void Operation::RunBehindEarlier() {
   // An earlier request that is sent again after the fence begins a new epoch of its lane, and
   // needs another fence.
   uint64_t epochs = 0;
-  for (const uint32_t id : partitions) epochs += router.epoch(id);
+  for (const uint32_t id : partitions_) epochs += router.epoch(id);
   if (epochs == fenced_epochs_) return RunLocalTxns();
   if (!router.idle()) return;  // a fence says nothing of other nodes, so it stays queued
   fenced_epochs_ = epochs;
@@ -73,7 +73,7 @@ void Operation::RunBehindEarlier() {
 // that receipt may have ended, nothing would keep this one from running as well.
 bool Operation::MayBeSuperseded() {
   // A blocking attempt is protected by its mark, and a late read does no harm.
-  if (!is_attempt || blocks()) return false;
+  if (!is_attempt_ || blocks()) return false;
   if (!writes() && !request.once.has_value()) return false;
   if (cancel.has_value() || IsLate(request)) return true;
   const bool serves = host_.map().Serves(request.partition);
@@ -86,12 +86,12 @@ bool Operation::MayBeSuperseded() {
 
 void Operation::FindPartitions() {
   CHECK(members_.empty() && !is_in_key_queues_);
-  CHECK(request.IsMultiPartition() || is_attempt);
-  if (partitions.empty()) {
+  CHECK(request.IsMultiPartition() || is_attempt_);
+  if (partitions_.empty()) {
     KeepArgs();
     // An attempt on one partition goes by its declared keys, also if it runs a script.
     const bool goes_by_slots = !request.IsMultiPartition() && !Slots().empty();
-    partitions = goes_by_slots ? PartitionsOfSlots(host_.map(), Slots())
+    partitions_ = goes_by_slots ? PartitionsOfSlots(host_.map(), Slots())
                                : PartitionsOf(host_.map(), host_.wide_scripts(), request);
   }
   // A partition of this core is added so that the commands can run here. A blocking request gets
@@ -101,14 +101,14 @@ void Operation::FindPartitions() {
     const bool gathers = Family() != 0 && NeedsOneNode();
     if (!gathers) AddOwnPartition();
   }
-  CHECK(std::ranges::adjacent_find(partitions, std::greater_equal()) == partitions.end());
+  CHECK(std::ranges::adjacent_find(partitions_, std::greater_equal()) == partitions_.end());
   kept_values_.clear();
   cores_.clear();
   fenced_epochs_ = 0;
-  members_.reserve(partitions.size());
-  cores_.reserve(partitions.size());
+  members_.reserve(partitions_.size());
+  cores_.reserve(partitions_.size());
   const SlotMap& map = host_.map();
-  for (const uint32_t id : partitions) {
+  for (const uint32_t id : partitions_) {
     const uint32_t core = map.Get(id).core;
     members_.push_back(host_.ForwardingOf(core).host().FindPartition(id));
     const auto behind = std::ranges::lower_bound(cores_, core);
@@ -118,7 +118,7 @@ void Operation::FindPartitions() {
 
 void Operation::ForgetPartitions() {
   LeaveKeyQueues();
-  partitions.clear();
+  partitions_.clear();
   members_.clear();
 }
 
@@ -129,7 +129,7 @@ void Operation::NeedOneNode(std::vector<uint32_t> needed) {
   needs_one_node_ = true;
   retry.RenewDeadline();
   const auto serves = [this](uint32_t id) { return host_.map().Serves(id); };
-  if (!std::ranges::all_of(partitions, serves) || Family() == 0) return;
+  if (!std::ranges::all_of(partitions_, serves) || Family() == 0) return;
   const bool may_undo =
       request.watched.empty() && std::ranges::none_of(members_, &Partition::databases_in_memory);
   const auto may_use_others = [&](const PeerCommand& one) {
@@ -140,7 +140,7 @@ void Operation::NeedOneNode(std::vector<uint32_t> needed) {
   const bool is_narrow =
       std::ranges::all_of(needed, serves) && std::ranges::none_of(request.commands, may_use_others);
   ForgetPartitions();
-  if (is_narrow) partitions = std::move(needed);
+  if (is_narrow) partitions_ = std::move(needed);
   FindPartitions();
 }
 
@@ -149,19 +149,19 @@ void Operation::NeedOneNode(std::vector<uint32_t> needed) {
 void Operation::AddOwnPartition() {
   const SlotMap& map = host_.map();
   const auto is_own = [&](uint32_t id) { return map.Get(id).core == reply.core; };
-  if (std::ranges::any_of(partitions, is_own)) return;
-  const PartitionStanding& first = *map.Get(partitions.front()).standing;
+  if (std::ranges::any_of(partitions_, is_own)) return;
+  const PartitionStanding& first = *map.Get(partitions_.front()).standing;
   for (const SlotMap::Row& row : map.partitions()) {
     // The request would wait for one with a suspended run, or be refused.
     if (row.core != reply.core || host_.FindPartition(row.id)->runs().suspended()) continue;
     if (row.standing->leader() == first.leader() && row.standing->family() == first.family()) {
-      return AddPartitions({row.id}, &partitions);
+      return AddPartitions({row.id}, &partitions_);
     }
   }
 }
 
 uint64_t Operation::Family() const {
-  return host_.map().Get(partitions.front()).standing->family();
+  return host_.map().Get(partitions_.front()).standing->family();
 }
 
 bool Operation::NeedsOneNode() const {
@@ -179,16 +179,16 @@ bool Operation::NeedsOneNode() const {
 // blocking request is sent can't find that out.
 bool Operation::MayRunLocal() const {
   const uint64_t family = Family();
-  if (family == 0 || partitions.size() == 1) return true;
+  if (family == 0 || partitions_.size() == 1) return true;
   if (!blocks() && NeedsOneNode()) return true;
   const auto is_alike = [&](uint32_t id) {
     return host_.map().Get(id).standing->family() == family;
   };
-  if (!std::ranges::all_of(partitions, is_alike)) return false;
+  if (!std::ranges::all_of(partitions_, is_alike)) return false;
   return family != PartitionStanding::kGathered || blocks();
 }
 
-bool Operation::AllHaveLeaders() const { return HaveLeaders(host_.map(), partitions); }
+bool Operation::AllHaveLeaders() const { return HaveLeaders(host_.map(), partitions_); }
 
 // A distributed transaction would keep its other keys latched while it waits for a leader. Of a
 // script, only the declared keys count.
@@ -209,19 +209,19 @@ void Operation::GoElsewhere() {
   KeepArgs();
   kept_values_.clear();
   const auto leader_of = [this](uint32_t id) { return host_.map().Get(id).standing->leader(); };
-  const raft::NodeId leader = leader_of(partitions.front());
+  const raft::NodeId leader = leader_of(partitions_.front());
   const bool is_colocated =
-      std::ranges::all_of(partitions, [&](uint32_t id) { return leader_of(id) == leader; }) &&
+      std::ranges::all_of(partitions_, [&](uint32_t id) { return leader_of(id) == leader; }) &&
       MayRunLocal();
   if (!is_colocated && IsLoneSearch()) {
-    if (is_attempt) return GiveBack();
+    if (is_attempt_) return GiveBack();
     if (!AllHaveLeaders()) return WaitForLeaders();
     PeerReply refusal = PeerReply::Error(kNotColocated);
     refusal.leaders_are_apart = true;
     return Finish(std::move(refusal));
   }
   const Colocation coming =
-      is_colocated ? Colocation::kSoon : host_.ColocateLeaders(partitions, NeedsOneNode());
+      is_colocated ? Colocation::kSoon : host_.ColocateLeaders(partitions_, NeedsOneNode());
   if (coming == Colocation::kTooLarge) return Refuse(kTooMuchToBorrow);
   const bool is_distributed = coming == Colocation::kNo && !NamesKeyWithoutLeader();
   const bool is_forwarded = is_colocated && leader != raft::kNoNode && leader != host_.node_id();
@@ -229,11 +229,11 @@ void Operation::GoElsewhere() {
   if (!has_way) return WaitForLeaders();
   // Only the client's node forwards a request. It also coordinates a blocking one, since it may
   // have to end it.
-  if (is_attempt && (is_forwarded || blocks())) return GiveBack();
+  if (is_attempt_ && (is_forwarded || blocks())) return GiveBack();
   LeaveKeyQueues();
   if (Previous() != nullptr) return;  // it stays queued
   if (is_distributed) return Coordinate();
-  request.partition = partitions.front();
+  request.partition = partitions_.front();
   if (!blocks() && DelegateToLeader()) return;
   Submit();
 }
@@ -253,15 +253,15 @@ void Operation::WaitForLeaders() {
       self->Attempt();
     });
   }
-  if (is_attempt) return GiveBack();
+  if (is_attempt_) return GiveBack();
   if (!AllHaveLeaders()) return Refuse(kClusterDown);
   if (home_.core().draining()) return Refuse(kTryAgain);
-  const bool gathers = Family() == PartitionStanding::kGathered && !home_.LeadsAll(partitions);
+  const bool gathers = Family() == PartitionStanding::kGathered && !home_.LeadsAll(partitions_);
   Refuse(gathers ? kGathering : kPartitionsBusy);
 }
 
 void Operation::GiveBack() {
-  CHECK(is_attempt);
+  CHECK(is_attempt_);
   if (!IsBetweenAttempts()) return;
   if (NoticeEndOfWait()) return;
   PeerReply back = PeerReply::GivenBack();

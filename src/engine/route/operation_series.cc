@@ -32,36 +32,31 @@ const std::vector<uint16_t>& Operation::Slots() {
   return slots_;
 }
 
-bool Operation::IsFitToShare() {
-  if (blocks() || prepare != nullptr || most_members_ <= 1) return false;
+bool Operation::MayShare() {
+  if (blocks() || prepare_ != nullptr || most_members_ <= 1) return false;
   if (!request.IsMultiPartition()) {
     // Without a receipt, only the router's checks make a repetition safe.
     if (retry.kind().repeat_for_ms > 0 && !retry.kind().has_receipt) return false;
     // The watches of a transaction on one partition are counted for the link of its lane.
     if (!request.watched.empty()) return false;
+    // Its lane passes it on to the children of a sealed partition.
+    if (!is_attempt_ && !host_.map().Serves(request.partition)) return false;
   }
   if (!home_.core().AllRead(kProtocolWithSharedTxns) || !MayShareTxn(request)) return false;
   if (request.MemoryBytes() > TxnQueue::kMostBytes) return false;
   return !Slots().empty() && Slots().size() <= TxnQueue::kMostKeys;
 }
 
-bool Operation::MayShare() {
-  // A request on a sealed partition needs its lane, which passes it on to the children.
-  const bool has_lane = !request.IsMultiPartition() && !is_attempt;
-  if (has_lane && !host_.map().Serves(request.partition)) return false;
-  return IsFitToShare();
-}
-
 // These are the reasons for which an attempt of its own would wait or be refused, too.
 bool Operation::MayGoAlong() {
-  if (!is_pipelined || state_ != State::kQueued || cancel.has_value()) return false;
+  if (!is_pipelined_ || state_ != State::kQueued || cancel.has_value()) return false;
   if (IsPaused() || IsOvertakenInSeries()) return false;
   if (retry.may_have_run() && !retry.MayBegin(home_.NowMs())) return false;
   return MayShare() && host_.WhyRevoked(request).empty() && !MayBeSuperseded();
 }
 
 Operation::Series Operation::SeriesOf(absl::FunctionRef<bool(Operation&)> fits) {
-  CHECK(IsFitToShare());
+  CHECK(MayShare());
   CHECK(state_ == State::kQueued && Previous() == nullptr);
   Series series{shared_from_this()};
   size_t keys = Slots().size();
@@ -86,27 +81,27 @@ bool Operation::RunsAt(raft::NodeId node) {
   const auto is_there = [&](uint32_t id) {
     return map.Serves(id) && map.Get(id).standing->leader() == node;
   };
-  if (!request.IsMultiPartition() && !is_attempt) return is_there(request.partition);
+  if (!request.IsMultiPartition() && !is_attempt_) return is_there(request.partition);
   const auto is_slot_there = [&](uint16_t slot) { return is_there(map.OfSlot(slot).id); };
   if (!std::ranges::all_of(Slots(), is_slot_there)) return false;
   // FindPartitions needs partitions that still serve, and may add further ones.
-  if (!std::ranges::all_of(partitions, is_there)) return false;
+  if (!std::ranges::all_of(partitions_, is_there)) return false;
   if (members_.empty()) FindPartitions();
-  if (!std::ranges::all_of(partitions, is_there) || !MayRunLocal()) return false;
+  if (!std::ranges::all_of(partitions_, is_there) || !MayRunLocal()) return false;
   // The keys of an attempt on one partition may have been split since it was sent.
-  return request.IsMultiPartition() || partitions.size() == 1;
+  return request.IsMultiPartition() || partitions_.size() == 1;
 }
 
 bool Operation::LetsClientGoOn() {
   CHECK(state_ != State::kNew && !is_answered());
-  if (!is_pipelined || state_ == State::kRunning) return false;
+  if (!is_pipelined_ || state_ == State::kRunning) return false;
   // A request that runs on this node waits only briefly, and the next ones are cheaper if they run
   // at once than if they queue behind it.
   return !StopsOthers() || !RunsAt(host_.node_id());
 }
 
 bool Operation::YieldsToPipeline() {
-  const bool may_get_followers = is_pipelined && !is_attempt && Next() == nullptr;
+  const bool may_get_followers = is_pipelined_ && !is_attempt_ && Next() == nullptr;
   if (!may_get_followers || has_yielded_) return false;
   has_yielded_ = true;
   Wake(home_);
@@ -117,7 +112,7 @@ bool Operation::YieldsToPipeline() {
 
 bool Operation::DelegateToLeader() {
   const raft::NodeId leader = home_.LeaderOf(request.partition);
-  if (leader == raft::kNoNode || !is_pipelined || has_delegated_ || !MayShare()) return false;
+  if (leader == raft::kNoNode || !is_pipelined_ || has_delegated_ || !MayShare()) return false;
   if (YieldsToPipeline()) return true;
   if (Next() == nullptr || !retry.MayBegin(home_.NowMs())) return false;
   const Series series = SeriesOf([leader](Operation& next) { return next.RunsAt(leader); });
@@ -125,7 +120,7 @@ bool Operation::DelegateToLeader() {
 }
 
 bool Operation::Delegate(uint32_t partition, const Series& series) {
-  CHECK_MSG(!is_attempt, "only the client's node sends a request on");
+  CHECK_MSG(!is_attempt_, "only the client's node sends a request on");
   CHECK(borrowed_.empty() && !has_delegated_);
   const int64_t now_ms = home_.NowMs();
   std::vector<Delegations::Member> members;
@@ -204,7 +199,7 @@ void Operation::Coordinate() {
   const Series series = SeriesToShare();
   const bool some_write = std::ranges::any_of(series, &Operation::writes);
   // The batches of several coordinators would take turns at the same slots.
-  const bool may_delegate = some_write && !is_attempt && !has_delegated_;
+  const bool may_delegate = some_write && !is_attempt_ && !has_delegated_;
   if (may_delegate && home_.txn_queue().PrefersCommonCoordinator()) {
     if (DelegateToCommonCoordinator(series)) return;
     // Delegate has failed. It may have refused a member, or have added the texts of scripts, so
@@ -261,7 +256,7 @@ Coordinator::Member Operation::AsMember() {
   BeginAttempt(home_.NowMs());
   const auto is_withdrawn = [this] {
     // A blocking request is ended by Coordinator::Unblock instead.
-    const bool is_dropped = is_pipelined && !blocks() && cancel.has_value();
+    const bool is_dropped = is_pipelined_ && !blocks() && cancel.has_value();
     return is_dropped || MayBeSuperseded();
   };
   // `request` keeps the operation alive for the callbacks.

@@ -177,9 +177,10 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
       Reply(id, number, PeerReply::GivenBack());
       return Status::Ok();
     }
-    const auto operation = forwarding_.NewAttempt(
-        std::move(request),
-        [this, id, number](PeerReply reply) { Reply(id, number, std::move(reply)); });
+    auto answer = [this, id, number](const Operation&, PeerReply reply) {
+      Reply(id, number, std::move(reply));
+    };
+    const auto operation = forwarding_.NewAttempt(std::move(request), answer);
     caller->operations[number] = operation;
     operation->Start();
     return Status::Ok();

@@ -73,7 +73,7 @@ class RouteHost {
                            Task then) = 0;
   // Puts the answer to a command into its client's place.
   virtual void Reply(const Routed& routed, PeerReply&& reply) = 0;
-  // See Operation::holds_client.
+  // See Operation::HoldClient.
   virtual void Release(uint64_t client) = 0;
 };
 

@@ -27,12 +27,12 @@ struct LastRun {
 
 // Belongs to its client's core. While another core runs an attempt, only that one uses `request`.
 struct Routed {
-  PeerRequest request;
-  RetryState retry;
+  PeerRequest request = {};
+  RetryState retry = {};
   // The client's place for the reply, by which partitions know a blocked request. Client 0: the
   // node itself asks.
-  ReplyAddress reply;
-  std::optional<PeerCancelMode> cancel;  // set once the client has asked for the request to end
+  ReplyAddress reply = {};
+  std::optional<PeerCancelMode> cancel = {};  // set once the client has asked for the request to end
   bool has_given_up = false;             // its reply is that of GiveUp
 
   // ---- The router's.
