@@ -234,10 +234,6 @@ bool MustWaitForReads(const Client& client, const Command& command, const Destin
   return command.route != Route::kSession || command.has(kRunsQueued) || command.has(kWatchesKeys);
 }
 
-bool ReadsPast(const Client& client, const Command& command, Args args) {
-  return command.reads_past != nullptr && command.reads_past(client, args);
-}
-
 // Whether it counts the copies of all that the client has written, not of one partition's log.
 bool CountsCopies(const Command& command) {
   return command.has(kCountsCopies) && command.route == Route::kSession;
@@ -306,11 +302,7 @@ void RunNow(Client* client, const Command& command, Args args, const Destination
   Tracking& tracking = client->core->tracking();
   std::vector<std::string> without_log;
   if (client->tracking != nullptr) without_log = tracking.KeysWithoutLog(*client, command, args);
-  if (command.route == Route::kSession || ReadsPast(*client, command, args)) {
-    RunSession(client, command, args);
-  } else if (command.send == nullptr || !command.send(client, command, args)) {
-    RunData(client, command, args, where);
-  }
+  RunCommand(client, command, args, where);
   if (!without_log.empty()) tracking.TellChanged(client, without_log);
 }
 

@@ -7,14 +7,16 @@
 #include <vector>
 
 #include "access/acl_check.h"
+#include "base/check.h"
 #include "base/numbers.h"
 #include "base/protocol.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gated_reply.h"
 #include "dispatch/gather.h"
-#include "dispatch/run_under_core_lock.h"
+#include "dispatch/run_at_once.h"
 #include "dispatch/session_context.h"
+#include "dispatch/way_facts.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
@@ -315,8 +317,9 @@ void StartExec(Client* client, Operation::Description&& description) {
 // A gate that is lost makes the reply one error, so no part of the array may have left. But
 // messages are handed over at once: they have to go out also when their client is gone by then.
 bool AwaitsCommit(const TransactionRequest& transaction) {
-  return HasSessionCommands(transaction.queued) && (transaction.publishes_on_partition ||
-                                             std::ranges::none_of(transaction.queued, Publishes));
+  return HasSessionCommands(transaction.queued) &&
+         (transaction.publishes_on_partition ||
+          std::ranges::none_of(transaction.queued, Publishes));
 }
 
 void AnswerMultiPartitionExec(Client* client,
@@ -348,14 +351,8 @@ void AnswerMultiPartitionExec(Client* client,
 }
 
 // What is queued, or watched, is in several partitions.
-void RunMultiPartitionExec(Client* client, const Command& exec,
-                           const std::shared_ptr<TransactionRequest>& transaction,
+void RunMultiPartitionExec(Client* client, const std::shared_ptr<TransactionRequest>& transaction,
                            const Destination& where, const Once* once) {
-  if (!client->core->WhyNoNewRecords().empty()) {
-    client->core->forwarding().Unwatch(std::move(transaction->watched));
-    Reject(client, &exec, kCrossSlot);
-    return;
-  }
   Operation::Description description =
       DescribeExec(*client, transaction, 0, PeerRequestType::kMultiPartitionExec, once);
   // If one of these partitions has split since, the operation looks at the keys again.
@@ -374,6 +371,62 @@ void RunMultiPartitionExec(Client* client, const Command& exec,
     WaitForAnnouncement(owner, first, result);
   };
   StartExec(client, std::move(description));
+}
+
+RequestFacts FactsOfExec(const Client& client, const TransactionRequest& transaction,
+                         const Destination& where) {
+  RequestFacts facts = FactsOf(client, where);
+  facts.needs_no_partition = where.of_keys.empty() && !where.any_key;
+  for (const QueuedCommand& one : transaction.queued) {
+    if (!transaction.RunsOnPartition(one)) continue;
+    facts.needs_no_partition = false;
+    facts.needs_own_thread |= NeedsOwnThread(client, *one.command);
+  }
+  return facts;
+}
+
+// False: the way has failed, and nothing was done.
+bool RunExecAtOnce(Client* client, Way way, uint32_t id,
+                   const std::shared_ptr<TransactionRequest>& transaction, const Once* once) {
+  const std::vector<Request> requests = transaction->DataRequests();
+  Partition* const partition = EnterPartition(*client, way, id, requests, /*passes_script=*/false);
+  if (partition == nullptr) return false;
+  if (partition->latches().ObstacleOfWatches(transaction->watched).has_value()) return false;
+  const bool locks_core = way == Way::kLockedCore;
+  NoteRunHere(client, partition->id(), MayWrite(requests));
+  std::vector<std::string> replies;
+  const int64_t before_ns = partition->host()->core()->command_ns();
+  Caller caller = CallerOf(*client);
+  caller.once = once;
+  const ExecResult result =
+      partition->ExecuteTransaction(requests, caller, transaction->watched, &replies);
+  if (locks_core) {
+    client->core->NoteRunElsewhere(partition->host()->core()->command_ns() - before_ns);
+  }
+  for (const WatchedKey& watch : transaction->watched) partition->Unwatch(watch.db, watch.key);
+  if (result.suspended) {
+    // It goes on without this thread, and nothing was committed yet.
+    if (locks_core && Tracking::Remembers(*client)) {
+      for (const Request& one : requests) {
+        client->core->tracking().Remember(client, *one.command, one.args);
+      }
+    }
+    const auto operation = NewOperation(*client, DescribeExec(*client, transaction, partition->id(),
+                                                              PeerRequestType::kTransaction, once));
+    operation->AdoptSuspended(partition);
+    HoldFor(client, operation.get());
+  } else if (!result.refusal.empty()) {
+    ReplyRefused(client, result.refusal);
+  } else if (locks_core || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
+    AnswerMultiPartitionExec(client, transaction, result, std::move(replies));
+    WaitForAnnouncement(client, partition, result);
+  } else if (result.executed) {
+    ReplyTransaction(client, *transaction, partition, &result, std::move(replies));
+    WaitForAnnouncement(client, partition, result);
+  } else {
+    ReplyAborted(client, partition, result);
+  }
+  return true;
 }
 
 }  // namespace
@@ -397,59 +450,29 @@ void RunTransaction(Client* client, const Command& exec) {
   for (const WatchedKey& watch : transaction->watched) where.Add(watch.partition);
   Once name;
   const Once* const once = NameTransaction(*client, *transaction, &name) ? &name : nullptr;
-  const SlotMap& map = client->core->engine().map();
-  // Commands without keys run on any partition.
-  const uint32_t number = where.of_keys.empty() ? map.first().id : where.of_keys[0];
-  if (where.is_multi_partition() || !map.Serves(number)) {
-    return RunMultiPartitionExec(client, exec, transaction, where, once);
-  }
-  const std::vector<Request> requests = transaction->DataRequests();
-  if (where.of_keys.empty() && requests.empty())
-    return ReplyTransaction(client, *transaction, nullptr, nullptr, {});
-  Partition* partition = FindFreePartition(*client, number, requests,
-                                           /*passes_script=*/false);
-  const bool locks_core = partition == nullptr;
-  if (locks_core) {
-    partition = LockCoreOfPartition(client, number, requests,
-                                    /*passes_script=*/false);
-  }
-  if (partition == nullptr ||
-      partition->latches().ObstacleOfWatches(transaction->watched).has_value()) {
-    return StartExec(
-        client, DescribeExec(*client, transaction, number, PeerRequestType::kTransaction, once));
-  }
-  NoteRunHere(client, partition->id(), MayWrite(requests));
-  std::vector<std::string> replies;
-  const int64_t before_ns = partition->host()->core()->command_ns();
-  Caller caller = CallerOf(*client);
-  caller.once = once;
-  const ExecResult result =
-      partition->ExecuteTransaction(requests, caller, transaction->watched, &replies);
-  if (locks_core) {
-    client->core->NoteRunElsewhere(partition->host()->core()->command_ns() - before_ns);
-  }
-  for (const WatchedKey& watch : transaction->watched) partition->Unwatch(watch.db, watch.key);
-  if (result.suspended) {
-    // It goes on without this thread, and nothing was committed yet.
-    if (locks_core && Tracking::Remembers(*client)) {
-      for (const Request& one : requests) {
-        client->core->tracking().Remember(client, *one.command, one.args);
-      }
-    }
-    const auto operation = NewOperation(
-        *client, DescribeExec(*client, transaction, number, PeerRequestType::kTransaction, once));
-    operation->AdoptSuspended(partition);
-    HoldFor(client, operation.get());
-  } else if (!result.refusal.empty()) {
-    ReplyRefused(client, result.refusal);
-  } else if (locks_core || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
-    AnswerMultiPartitionExec(client, transaction, result, std::move(replies));
-    WaitForAnnouncement(client, partition, result);
-  } else if (result.executed) {
-    ReplyTransaction(client, *transaction, partition, &result, std::move(replies));
-    WaitForAnnouncement(client, partition, result);
-  } else {
-    ReplyAborted(client, partition, result);
+  const uint32_t id = FirstPartition(*client->core, where);
+  const Way way =
+      ChooseWay(FactsOfExec(*client, *transaction, where), FactsOf(*client->core, id, where));
+  switch (way) {
+    case Way::kSession:
+      return ReplyTransaction(client, *transaction, nullptr, nullptr, {});
+    case Way::kMultiPartition:
+      return RunMultiPartitionExec(client, transaction, where, once);
+    case Way::kRefused:
+      client->core->forwarding().Unwatch(std::move(transaction->watched));
+      return Reject(client, &exec, kCrossSlot);
+    case Way::kHere:
+    case Way::kLockedCore:
+      if (RunExecAtOnce(client, way, id, transaction, once)) return;
+      [[fallthrough]];
+    case Way::kRouted:
+      return StartExec(client,
+                       DescribeExec(*client, transaction, id, PeerRequestType::kTransaction, once));
+    case Way::kOwnSteps:
+    case Way::kCopies:
+    case Way::kEachPartition:
+    case Way::kFollowerRead:
+      CHECK_MSG(false, "a way of single commands");
   }
 }
 

@@ -323,13 +323,6 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args) {
     Scan(client, command, args);
     return;
   }
-
-  if (command.has(kOnlyAtomic)) {
-    resp::Writer(client->replies.Begin(nullptr), client->protocol).Error(kCrossSlot);
-    FinishReply(client);
-    client->core->CommandRejected(command, kCrossSlot);
-    return;
-  }
   auto spread = std::make_shared<Spread>();
   spread->command = &command;
   spread->protocol = client->protocol;

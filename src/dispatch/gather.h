@@ -5,12 +5,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "dispatch/dispatcher.h"
 #include "dispatch/session_context.h"
+#include "dispatch/way.h"
 #include "engine/client/client.h"
 #include "engine/core.h"
 #include "engine/route/destination.h"
@@ -66,36 +68,19 @@ void Reject(Client* client, const Command* command, std::string_view error);
 void Refuse(Client* client, const Command& command, std::string_view error);
 // The reply to an EXEC that is refused as a whole.
 std::string ErrorOfExec(std::string_view why);
-// The partition, if the client's requests may run on it at once: it is led on this core, and no
-// earlier request has to run first. Null: they go through the router. `passes_script`: see
-// Partition::Admit.
-Partition* FindFreePartition(const Client& client, uint32_t number,
-                             std::span<const Request> requests, bool passes_script);
-// The reply is too long for the client's buffer, so it is closed. What runs on another node gets an
-// error instead.
-void GiveUpReply(Client* client);
-// Puts the value that Partition::Execute has left behind the reply.
-void EndWithValue(Client* client, Partition* partition);
-// The request was suspended (partition/fiber/long_runs.h). The client's next one is taken when the
-// reply is there.
-void WaitForRun(Client* client, Partition* partition, const Command& command, Args args);
-// If the request has published something (ExecContext::WhenCommitted), the client's next request
-// waits until that is out, so that what it publishes itself comes later.
-void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result);
-// Runs a request that may wait for keys, on a partition that admits it now.
-void RunBlocking(Client* client, Partition* partition, const Request& request,
-                 const Caller& caller);
-// Whether this is a read of keys, as a follower may answer it.
-bool IsKeyRead(const Command& command);
-// Runs the whole request on one partition. The only place that decides how: at once, as a read that
-// this node answers as a follower, or as an Operation.
+// Whether the client's own node answers the request from a history; see Command::reads_past.
+bool ReadsPast(const Client& client, const Command& command, Args args);
+// Runs a command that the dispatcher has let through, on the way that ChooseWay names. `failed`:
+// see there.
+void RunCommand(Client* client, const Command& command, Args args, const Destination& where,
+                std::optional<Way> failed = {});
+// The same with the command's data handler on this partition, whatever the command's route is; on
+// all together if the command needs them.
 void RunOn(Client* client, const Command& command, Args args, uint32_t partition);
 // Runs the command atomically on these partitions. The client's next request waits until it has.
 // `when_apart`: takes over a search that finds several leaders.
 void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
                               std::vector<uint32_t> partitions,
                               void (*when_apart)(Client*, const Command&, Args) = nullptr);
-// Routes a data command by its keys.
-void RunData(Client* client, const Command& command, Args args, const Destination& where);
 
 }  // namespace holdfast::engine

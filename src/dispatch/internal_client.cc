@@ -37,10 +37,7 @@ void InternalClient::Run() {
     if (heeds_load && core->Overloaded()) return core->WaitUntilCalm(this);
     const PendingCall& call = calls_[started_];
     const std::vector<std::string_view> args(call.args.begin(), call.args.end());
-    if (call.command != nullptr && call.command->needs_every_partition &&
-        core->engine().map().is_divided() && core->WhyNoNewRecords().empty()) {
-      RunMultiPartitionCommand(this, *call.command, args, core->engine().map().partition_ids());
-    } else if (call.command != nullptr) {
+    if (call.command != nullptr) {
       RunOn(this, *call.command, args, call.partition);
     } else if (Dispatch(this, args) == Dispatched::kTryLater) {
       return;

@@ -6,6 +6,7 @@
 
 #include "config/config.h"
 #include "dispatch/gather.h"
+#include "dispatch/way.h"
 #include "engine/client/client.h"
 #include "engine/core.h"
 #include "engine/engine.h"

@@ -1,50 +1,21 @@
-// The way of one request with keys: to its partition here, on another core or on another node.
-#include <algorithm>
+// One command on the way that ChooseWay names for it (way.h).
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "base/check.h"
 #include "base/numbers.h"
 #include "dispatch/gated_reply.h"
 #include "dispatch/gather.h"
-#include "dispatch/run_under_core_lock.h"
+#include "dispatch/run_at_once.h"
 #include "dispatch/stream_ends.h"
+#include "dispatch/way_facts.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
 
 namespace holdfast::engine {
-
-// Scripts don't count, since they may run anything. Nor does LOCKINFO: a lease counts from when the
-// leader executed its grant, which a follower sees only once that is committed. Nor do
-// searches, which may have to delete expired keys.
-bool IsKeyRead(const Command& command) {
-  return command.has(kReadonly) && !command.may_write() && !command.has(kBlocking) &&
-         !command.searches() && (command.acl & (kAclLock | kAclScripting)) == 0 &&
-         (command.route == Route::kKeys || command.route == Route::kMultiPartition);
-}
-
 namespace {
-
-// Whether this node answers the client's read although it doesn't lead the partition. The read must
-// not overtake earlier requests of the client, unless those are such reads, too.
-bool ReadsAsFollower(const Client& client, const Command& command, uint32_t partition) {
-  const Engine& engine = client.core->engine();
-  return (client.readonly || client.core->config().reads == Reads::kLocal) && IsKeyRead(command) &&
-         !command.has(kInternal) && partition != engine.map().meta().id &&
-         !engine.Leads(partition) && engine.HasCopy(partition) &&
-         client.replies.open_slots() == client.follower_slots.size();
-}
-
-// The same for a read of keys in several partitions. Only `reads: local` allows that: the copies
-// have no common moment at which all of them are up to date.
-bool MayReadFromCopies(const Client& client, const Command& command, const Destination& where) {
-  const Engine& engine = client.core->engine();
-  const auto follows = [&engine](uint32_t id) { return !engine.Leads(id) && engine.HasCopy(id); };
-  return client.core->config().reads == Reads::kLocal && command.route == Route::kMultiPartition &&
-         IsKeyRead(command) && client.once == nullptr && client.replies.open_slots() == 0 &&
-         std::ranges::all_of(where.of_keys, follows);
-}
 
 void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t number) {
   Core* core = client->core;
@@ -65,155 +36,131 @@ void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t 
 
 // A node that is alone needs no ids for `$`: no other takes over from it.
 bool NeedsStreamEnds(const Client& client, const Command& command, Args args) {
-  return command.has(kBlocking) && client.core->engine().in_cluster() &&
-         !FindStreamEnds(command, args).empty();
+  if (!command.has(kBlocking)) return false;
+  return client.core->engine().in_cluster() && !FindStreamEnds(command, args).empty();
 }
 
-class Announced final : public GateWaiter {
- public:
-  Announced(CoreState* there, const Client& client)
-      : there_(there), home_(client.core), client_(client.id) {}
-
-  void OnGateOpen() override {
-    if (there_ == home_) return GoOn(home_, client_);
-    there_->Post(home_->number(), [home = home_, client = client_] { GoOn(home, client); });
-  }
-  void OnGateLost(bool) override { OnGateOpen(); }
-
- private:
-  static void GoOn(Core* home, uint64_t client) {
-    Client* const owner = home->FindClient(client);
-    if (owner != nullptr) owner->Release();
-  }
-
-  CoreState* const there_;  // of the partition
-  Core* const home_;
-  const uint64_t client_;
-};
-
-}  // namespace
-
-void WaitForRun(Client* client, Partition* partition, const Command& command, Args args) {
-  const uint64_t slot = ReserveReply(client);
-  const auto operation = NewOperation(
-      *client, Describe(*client, partition->id(), {&command, client->db, OwnedArgs(args)}, slot));
-  operation->AdoptSuspended(partition);
-  HoldFor(client, operation.get());
-}
-
-void GiveUpReply(Client* client) {
-  client->replies.Abandon();
-  client->CloseForReply();
-}
-
-void EndWithValue(Client* client, Partition* partition) {
-  SharedBytes value = partition->TakeLeftValue();
-  if (client->reply_mode == ReplyMode::kOn) client->replies.EndWith(std::move(value));
-}
-
-void RunBlocking(Client* client, Partition* partition, const Request& request,
-                 const Caller& caller) {
-  const ReplyAddress reply{client->core->number(), client->id, ReserveReply(client)};
-  // Most of these requests don't wait, and need no copy of their arguments.
-  client->WaitForKeys({}, reply.slot);
-  std::string bytes;
-  const ExecResult result = partition->Execute(request, caller, reply, &bytes);
-  if (client->waits_for_keys() && (result.blocked || result.suspended)) {
-    client->key_wait.kept_args = OwnedArgs(request.args);
-    Operation::Description description =
-        Describe(*client, partition->id(), {request.command, request.db, {}}, reply.slot);
-    NewOperation(*client, std::move(description))->AdoptBlocked(request.args);
-  }
-  if (result.blocked) return;
-  if (result.suspended) return partition->DeliverWhenOver(reply);
-  if (partition->IsOpen(result.gate)) return client->ReplyArrived(reply.slot, bytes);
-  // On the client's own core the reply can wait as that of any other command, together with those
-  // before it, which costs less than a delivery for each.
-  const bool is_queued = partition->host()->core() == client->core &&
-                         client->reply_mode == ReplyMode::kOn &&
-                         client->replies.TakeBack(reply.slot);
-  client->NeedsNoWait(bytes.size());
-  if (!is_queued)
-    return partition->DeliverAt(result.gate, result.is_write, reply, std::move(bytes));
-  client->replies.Begin(partition)->append(bytes);
-  FinishReply(client, partition, result);
-}
-
-void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result) {
-  if (!result.announces) return;
-  client->Hold();
-  Core* const core = client->core;
-  CoreState* const there = partition->host()->core();
-  auto waiter = std::make_unique<Announced>(there, *client);
-  // On another core it is out when the reply may leave.
-  const Gate gate = there == core ? result.AnnounceGate() : result.gate;
-  if (!partition->IsOpen(gate)) {
-    partition->WaitAt(gate, std::move(waiter));
-  } else {
-    core->Post(core->number(), [waiter = std::move(waiter)] { waiter->OnGateOpen(); });
-  }
-}
-
-Partition* FindFreePartition(const Client& client, uint32_t number,
-                             std::span<const Request> requests, bool passes_script) {
-  Core* core = client.core;
-  Partition* partition = core->FindPartition(number);
-  // Requests that the router still has for this partition came earlier, and have to run first.
-  if (partition == nullptr || client.series_bytes != 0 || !core->router().Direct(number))
-    return nullptr;
-  const Origin origin{{core->number(), client.id, 0}, {}};
-  return partition->Admit(origin, requests, passes_script).runs() ? partition : nullptr;
-}
-
-// An XREAD that waits from `$` asks for ids first (stream_ends.h). There are four ways. At once, if
-// the partition is led on this core and no earlier request has to run first. Under the core lock of
-// another core of this node. As a follower's read, if the client allows that. Otherwise as an
-// Operation, which keeps the order of requests while leaders change.
-void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
-  Core* core = client->core;
-  const Request request{&command, args, client->db};
-  const bool may_block = command.has(kBlocking);
-  const bool needs_ends = NeedsStreamEnds(*client, command, args);
-  Partition* partition = nullptr;
-  if (!needs_ends) {
-    partition = FindFreePartition(*client, number, {&request, 1}, command.has(kAllowBusy));
-  }
-  const bool direct = partition != nullptr;
-  if (!direct && !needs_ends && RunUnderCoreLock(client, command, args, number)) return;
-  if (!direct && ReadsAsFollower(*client, command, number)) {
-    ReadAsFollower(client, command, args, number);
-    return;
-  }
-  if (direct) NoteRunHere(client, number, command.may_write());
-  if (direct && !may_block) {
-    // A payload is made in the buffer only when nothing else is in it.
-    if (core->large_argument.buffer != nullptr) partition->BeginEntry();
-    // The client may monitor its own script, or be told of commits that the request lets go on.
-    const PubSub::AfterReply after_reply(client);
-    std::string* out = client->replies.Begin(partition);
-    const ExecResult result = partition->Execute(request, CallerOf(*client), {}, out, true);
-    CHECK(!result.blocked);
-    if (result.suspended) {
-      client->replies.Abandon();
-      WaitForRun(client, partition, command, args);
-      return;
-    }
-    if (result.too_long) return GiveUpReply(client);
-    FinishReply(client, partition, result);
-    if (result.leaves_value) EndWithValue(client, partition);
-    WaitForAnnouncement(client, partition, result);
-    return;
-  }
-  if (direct) return RunBlocking(client, partition, request, CallerOf(*client));
+void RouteCommand(Client* client, const Command& command, Args args, uint32_t id,
+                  bool needs_stream_ends) {
   Operation::Description description =
-      Describe(*client, number, {&command, client->db, OwnedArgs(args)}, ReserveReply(client));
-  if (needs_ends) NameStreamEnds(core, &description);
+      Describe(*client, id, {&command, client->db, OwnedArgs(args)}, ReserveReply(client));
+  if (needs_stream_ends) NameStreamEnds(client->core, &description);
   const auto operation = NewOperation(*client, std::move(description));
-  if (may_block) client->WaitForKeys(args, operation->reply.slot);
+  if (command.has(kBlocking)) client->WaitForKeys(args, operation->reply_slot());
   operation->Start();
   // A deferred search may come back unanswered after the next request has run.
   if (command.searches()) return HoldFor(client, operation.get());
   if (client->series_bytes != 0 || operation->IsExclusive()) GoOnOrHold(client, operation.get());
+}
+
+// A command with the facts about it, and where it goes.
+struct Target {
+  RequestFacts facts;
+  const Destination& where;
+  uint32_t partition;  // the one that it runs on, if it has only one
+};
+
+// False: the way has failed, and nothing was done.
+bool TryWay(Client* client, Way way, Args args, const Target& target) {
+  const Command& command = *target.facts.command;
+  switch (way) {
+    case Way::kSession:
+      RunSession(client, command, args);
+      return true;
+    case Way::kOwnSteps:
+      return command.send(client, command, args);
+    case Way::kCopies:
+      return ReadFromCopies(client, command, args);
+    case Way::kMultiPartition:
+      RunMultiPartitionCommand(client, command, args,
+                               target.where.Partitions(client->core->engine().map()));
+      return true;
+    case Way::kEachPartition:
+      RunOnManyPartitions(client, command, args);
+      return true;
+    case Way::kRefused:
+      Reject(client, &command, kCrossSlot);
+      return true;
+    case Way::kHere:
+    case Way::kLockedCore:
+      return RunAtOnce(client, way, target.partition, {&command, args, client->db});
+    case Way::kFollowerRead:
+      ReadAsFollower(client, command, args, target.partition);
+      return true;
+    case Way::kRouted:
+      RouteCommand(client, command, args, target.partition, target.facts.needs_stream_ends);
+      return true;
+  }
+  return false;
+}
+
+// Each way that fails is followed by a later one, and the last one can't fail.
+void TakeWay(Client* client, Args args, const Target& target, std::optional<Way> failed) {
+  while (true) {
+    const NodeFacts node = FactsOf(*client->core, target.partition, target.where);
+    const Way way = ChooseWay(target.facts, node, failed);
+    if (TryWay(client, way, args, target)) return;
+    failed = way;
+  }
+}
+
+RequestFacts FactsOfCommand(const Client& client, const Command& command, Args args,
+                            const Destination& where) {
+  RequestFacts facts = FactsOf(client, where);
+  facts.command = &command;
+  facts.needs_stream_ends = NeedsStreamEnds(client, command, args);
+  facts.needs_own_thread = NeedsOwnThread(client, command);
+  return facts;
+}
+
+// `any_key`: it runs on all partitions together instead, if it can.
+void RunPinned(Client* client, const Command& command, Args args, uint32_t id, bool any_key) {
+  const Destination where{.of_keys = {id}, .any_key = any_key};
+  Target target{FactsOfCommand(*client, command, args, where), where, id};
+  target.facts.is_pinned = true;
+  TakeWay(client, args, target, /*failed=*/{});
+}
+
+// Runs a command on the meta partition, or on the one that its arguments name.
+void RunOnNamedPartition(Client* client, const Command& command, Args args) {
+  CHECK(command.send == nullptr && command.reads_past == nullptr);
+  const Engine& engine = client->core->engine();
+  const SlotMap& map = engine.map();
+  const auto run_on = [&](uint32_t id) { RunPinned(client, command, args, id, /*any_key=*/false); };
+  if (command.route == Route::kSlot) return run_on(PartitionOfSlotIn(map, args));
+  const bool is_own = client->user == nullptr;  // the node itself asks, and names groups
+  // WAIT asks for the end of the log even without a cluster, for replicas that are a Redis.
+  const bool needs_cluster = command.has(kAboutCluster) && !(is_own && command.has(kCountsCopies));
+  if (needs_cluster && !engine.in_cluster()) return Reject(client, &command, kNoCluster);
+  if (command.route == Route::kMeta) return run_on(map.meta().id);
+  uint64_t number;
+  const SlotMap::Row* row = nullptr;
+  if (ParseUint64(args[2], &number)) row = is_own ? map.Find(number) : map.FindNumber(number);
+  if (row != nullptr) return run_on(row->id);
+  Reject(client, &command, is_own ? kReshaped : "ERR Invalid partition number");
+}
+
+}  // namespace
+
+bool ReadsPast(const Client& client, const Command& command, Args args) {
+  return command.reads_past != nullptr && command.reads_past(client, args);
+}
+
+void RunCommand(Client* client, const Command& command, Args args, const Destination& where,
+                std::optional<Way> failed) {
+  const Route route = command.route;
+  if (route == Route::kMeta || route == Route::kPartition || route == Route::kSlot) {
+    return RunOnNamedPartition(client, command, args);
+  }
+  Target target{FactsOfCommand(*client, command, args, where), where,
+                FirstPartition(*client->core, where)};
+  target.facts.needs_no_partition = route == Route::kSession || ReadsPast(*client, command, args);
+  TakeWay(client, args, target, failed);
+}
+
+void RunOn(Client* client, const Command& command, Args args, uint32_t partition) {
+  const bool any_key = command.needs_every_partition && client->core->engine().map().is_divided();
+  RunPinned(client, command, args, partition, any_key);
 }
 
 void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
@@ -263,72 +210,6 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
     if (!operation->is_answered()) client->WaitForKeys(args, slot);
   } else if (GoOnOrHold(client, operation.get())) {
     operation->AnswerAt(ReserveReply(client));
-  }
-}
-
-namespace {
-
-// Whether the command is to run on all these partitions at one moment. Otherwise it is split, or
-// refused.
-bool RunsAtomically(Core& core, const Command& command, const std::vector<uint32_t>& partitions) {
-  if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
-  if (command.has(kNeverAtomic)) return false;
-  if (!core.engine().in_cluster()) return true;
-  if (!core.WhyNoNewRecords().empty()) return false;
-  // What only counts or lists keys isn't worth that leaders move, or stay together.
-  return command.may_write() || command.route == Route::kKeys ||
-         command.route == Route::kMultiPartition ||
-         (core.forwarding().LeadsAll(partitions) &&
-          core.engine().map().first().standing->family() == 0);
-}
-
-// Runs a command on the meta partition, or on the one that its arguments name.
-void RunOnNamedPartition(Client* client, const Command& command, Args args) {
-  const Engine& engine = client->core->engine();
-  const bool is_own = client->user == nullptr;  // the node itself asks, and names groups
-  // WAIT asks for the end of the log even without a cluster, for replicas that are a Redis.
-  const bool needs_cluster = command.has(kAboutCluster) && !(is_own && command.has(kCountsCopies));
-  if (needs_cluster && !engine.in_cluster()) {
-    Reject(client, &command, kNoCluster);
-    return;
-  }
-  const SlotMap& map = engine.map();
-  if (command.route == Route::kMeta) return RunOn(client, command, args, map.meta().id);
-  uint64_t number;
-  const SlotMap::Row* row = nullptr;
-  if (ParseUint64(args[2], &number)) row = is_own ? map.Find(number) : map.FindNumber(number);
-  if (row != nullptr) return RunOn(client, command, args, row->id);
-  Reject(client, &command, is_own ? kReshaped : "ERR Invalid partition number");
-}
-
-}  // namespace
-
-void RunData(Client* client, const Command& command, Args args, const Destination& where) {
-  if (where.of_keys.size() > 1 && MayReadFromCopies(*client, command, where) &&
-      ReadFromCopies(client, command, args)) {
-    return;
-  }
-  const SlotMap& map = client->core->engine().map();
-  if (command.route == Route::kMeta || command.route == Route::kPartition) {
-    return RunOnNamedPartition(client, command, args);
-  }
-  if (command.route == Route::kSlot) {
-    return RunOn(client, command, args, PartitionOfSlotIn(map, args));
-  }
-  if (where.is_multi_partition() && command.route != Route::kByCursor) {
-    std::vector<uint32_t> partitions = where.Partitions(map);
-    if (RunsAtomically(*client->core, command, partitions)) {
-      return RunMultiPartitionCommand(client, command, args, std::move(partitions));
-    }
-  }
-  const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
-  if (!where.is_multi_partition() || (has_keys && where.of_keys.size() < 2)) {
-    // Without keys any partition will do.
-    RunOn(client, command, args, where.of_keys.empty() ? map.first().id : where.of_keys.front());
-  } else if (!has_keys || (command.route == Route::kMultiPartition && client->once == nullptr)) {
-    RunOnManyPartitions(client, command, args);
-  } else {
-    Reject(client, &command, kCrossSlot);
   }
 }
 

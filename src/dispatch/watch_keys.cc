@@ -11,6 +11,8 @@
 
 #include "dispatch/dispatcher.h"
 #include "dispatch/gather.h"
+#include "dispatch/run_at_once.h"
+#include "dispatch/way_facts.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
@@ -36,6 +38,17 @@ void FinishWatch(Client* client, const Watching& watching) {
   FinishReply(client);
 }
 
+// The partition, if its keys can be watched at once; null: by an operation.
+Partition* FindPartitionToWatch(const Client& client, uint32_t id) {
+  const Destination where{.of_keys = {id}};
+  RequestFacts request = FactsOf(client, where);
+  request.is_pinned = true;
+  request.needs_own_thread = true;
+  const Way way = ChooseWay(request, FactsOf(*client.core, id, where));
+  if (way == Way::kRouted) return nullptr;
+  return EnterPartition(client, way, id, {}, /*passes_script=*/false);
+}
+
 // The revisions come back with the answer; until then no further request is taken.
 void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
                 std::shared_ptr<Watching> watching) {
@@ -45,7 +58,8 @@ void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
   description.request.watched = wanted;
   client->Hold();
   description.answer = [home, id = client->id, wanted = std::move(wanted),
-                       watching = std::move(watching)](const Operation&, PeerReply outcome) mutable {
+                        watching = std::move(watching)](const Operation&,
+                                                        PeerReply outcome) mutable {
     const bool watched = outcome.error.empty() && outcome.revisions.size() == wanted.size();
     Client* owner = home->FindClient(id);
     if (owner == nullptr) {
@@ -102,7 +116,7 @@ void WatchKeys(Client* client, Args args, const Command& watch) {
   auto watching = std::make_shared<Watching>();
   std::vector<std::vector<WatchedKey>> elsewhere;
   for (auto& [number, keys] : wanted) {
-    Partition* partition = FindFreePartition(*client, number, {}, /*passes_script=*/false);
+    Partition* const partition = FindPartitionToWatch(*client, number);
     if (partition == nullptr || partition->latches().ObstacleOfWatches(keys).has_value()) {
       elsewhere.push_back(std::move(keys));
       continue;

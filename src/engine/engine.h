@@ -130,7 +130,7 @@ class Engine {
   Core& CoreOf(uint32_t partition) { return core(map().Get(partition).core); }
   // The first so many cores have clients. Most of a request's time goes into its connection, so
   // that cores without partitions take a share, and lock those that have some
-  // (dispatch/run_under_core_lock.h). With two cores the one that would help is busy with what the
+  // (dispatch/run_at_once.h). With two cores the one that would help is busy with what the
   // other's log and store have to do.
   uint32_t client_cores() const { return client_cores_; }
   // See Partition::databases_in_memory; all partitions have the same. Any thread.

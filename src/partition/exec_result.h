@@ -41,7 +41,7 @@ struct ExecResult {
   bool read_nothing = false;  // a script that is over has run no command that reads
   bool leaves_value = false;  // see Partition::Execute
   Repeat repeat = Repeat::kNo;  // with a refusal
-  bool announces = false;  // there are tasks of ExecContext::WhenCommitted
+  bool announces = false;       // there are tasks of ExecContext::WhenCommitted
 
   // The gate of those tasks.
   Gate AnnounceGate() const {

@@ -160,7 +160,7 @@ struct PeerReply {
   int64_t took_ns = 0;              // not sent: what a command has taken on this node
   bool too_long = false;  // not sent: the reply was given up, and the client is to be closed
   bool leaders_are_apart = false;  // not sent: a search is refused, since several nodes lead
-  std::string error;      // instead of everything below when not empty; without '-' and CRLF
+  std::string error;  // instead of everything below when not empty; without '-' and CRLF
   std::vector<std::string> replies;  // one for each command, as RESP
   std::vector<uint64_t> revisions;   // kWatch: one for each key
 

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "core.h"
-#include "dispatch/gather.h"
+#include "dispatch/way.h"
 #include "engine/route/destination.h"
 #include "node.h"
 #include "partition/txn/workspace.h"

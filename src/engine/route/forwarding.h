@@ -112,7 +112,8 @@ class Forwarding final : public RouterHost {
   // A coordinator on this core, not yet started; see Coordinator::Task.
   std::shared_ptr<Coordinator> NewCoordinator(std::vector<Coordinator::Member> members,
                                               absl::AnyInvocable<void()> ended);
-  // An operation, not yet started, that makes one attempt for another one's multi-partition request.
+  // An operation, not yet started, that makes one attempt for another one's multi-partition
+  // request.
   std::shared_ptr<Operation> NewAttempt(PeerRequest request, Operation::Answer answer);
   // Ends the watches of these keys, wherever they are.
   void Unwatch(std::vector<WatchedKey> watched);

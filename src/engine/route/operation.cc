@@ -172,8 +172,8 @@ bool Operation::StopsOthers() const {
          (is_pipelined_ && request.type == PeerRequestType::kTransaction);
 }
 
-// A lane keeps its requests in order, and the lanes of one map have no key in common. The operations
-// before this one needn't be asked: it is routed only because they have let it follow.
+// A lane keeps its requests in order, and the lanes of one map have no key in common. The
+// operations before this one needn't be asked: it is routed only because they have let it follow.
 bool Operation::LetsFollow() const {
   return state_ == State::kRouted && map_epoch_ == host_.map().epoch() && !StopsOthers();
 }
@@ -377,8 +377,8 @@ void Operation::Unblock(bool with_error, Found found) {
     return UnblockAt(PartitionOfWait(), with_error, std::move(found));
   }
   // Nobody else has the request, so the operation answers. A timeout says that the keys had
-  // nothing, which takes an earlier wait to know, and a leader to keep in a receipt. Only the sender
-  // of an attempt knows whether an earlier one may have run.
+  // nothing, which takes an earlier wait to know, and a leader to keep in a receipt. Only the
+  // sender of an attempt knows whether an earlier one may have run.
   const bool may_time_out = (was_prepared_ || retry.has_waited()) && !retry.kind().has_receipt;
   if (is_attempt_ || !(with_error || may_time_out)) return found(false);
   cancel = mode;

@@ -90,8 +90,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
     bool is_ordered = true;
     // The connection's next requests may be dispatched before its reply, and go along with it.
     bool is_pipelined = false;
-    // Another operation owns the request, and has sent it here as one attempt. That one gets it back
-    // if it has to go to another node, and ends its watches.
+    // Another operation owns the request, and has sent it here as one attempt. That one gets it
+    // back if it has to go to another node, and ends its watches.
     bool is_attempt = false;
     bool tracks_reads = false;       // see RouteHost::TrackReads
     bool reads_unconfirmed = false;  // see Caller
@@ -347,8 +347,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   size_t most_members_ = SIZE_MAX;  // see Coordinator::Result
   bool was_queued_ = false;         // it has waited for an earlier operation
   bool is_paused_ = false;          // it waits for EndPause
-  bool has_yielded_ = false;  // see YieldsToPipeline
-  bool has_delegated_ = false;  // it was the first of a series, which it is only once
+  bool has_yielded_ = false;        // see YieldsToPipeline
+  bool has_delegated_ = false;      // it was the first of a series, which it is only once
 
   // ---- Of a multi-partition request, and of any attempt.
   Args borrowed_;  // the command's arguments during Start; empty: the request has them
@@ -357,13 +357,13 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   std::vector<Partition*> members_;
   std::vector<uint32_t> cores_;  // of `members_`, in rising order, each once
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
-  bool needs_one_node_ = false;  // a distributed attempt has found that
-  bool has_lost_lead_ = false;   // see MayBeSuperseded
-  bool has_timer_ = false;  // see WaitForLeaders
-  bool has_unwatched_ = false;  // a local transaction has ended its watches
+  bool needs_one_node_ = false;    // a distributed attempt has found that
+  bool has_lost_lead_ = false;     // see MayBeSuperseded
+  bool has_timer_ = false;         // see WaitForLeaders
+  bool has_unwatched_ = false;     // a local transaction has ended its watches
   bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `members_`
-  uint32_t timed_at_ = 0;  // then: the one that ends the wait
-  std::weak_ptr<char> held_;  // lives while a partition's queue is going to wake it
+  uint32_t timed_at_ = 0;          // then: the one that ends the wait
+  std::weak_ptr<char> held_;       // lives while a partition's queue is going to wake it
   // Values that were loaded for it in one partition stay while it waits for those of the next.
   std::vector<ValuePin> kept_values_;
   std::weak_ptr<Coordinator> coordinator_;

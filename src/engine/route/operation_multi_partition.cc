@@ -92,7 +92,7 @@ void Operation::FindPartitions() {
     // An attempt on one partition goes by its declared keys, also if it runs a script.
     const bool goes_by_slots = !request.IsMultiPartition() && !Slots().empty();
     partitions_ = goes_by_slots ? PartitionsOfSlots(host_.map(), Slots())
-                               : PartitionsOf(host_.map(), host_.wide_scripts(), request);
+                                : PartitionsOf(host_.map(), host_.wide_scripts(), request);
   }
   // A partition of this core is added so that the commands can run here. A blocking request gets
   // none, since it would depend on that partition during its whole wait. Nor does a request that

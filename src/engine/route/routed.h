@@ -32,13 +32,14 @@ struct Routed {
   // The client's place for the reply, by which partitions know a blocked request. Client 0: the
   // node itself asks.
   ReplyAddress reply = {};
-  std::optional<PeerCancelMode> cancel = {};  // set once the client has asked for the request to end
-  bool has_given_up = false;             // its reply is that of GiveUp
+  std::optional<PeerCancelMode> cancel =
+      {};                     // set once the client has asked for the request to end
+  bool has_given_up = false;  // its reply is that of GiveUp
 
   // ---- The router's.
   int64_t deadline_ms = 0;  // held no longer than that; the time that it is outstanding is added
-  size_t bytes = 0;  // what it counts in the load of its lane
-  uint64_t link = 0;  // where it was sent; 0: nowhere
+  size_t bytes = 0;         // what it counts in the load of its lane
+  uint64_t link = 0;        // where it was sent; 0: nowhere
 
   bool writes() const { return retry.kind().writes; }
   bool blocks() const { return retry.kind().blocks; }

@@ -10,7 +10,8 @@
 namespace holdfast::engine {
 namespace {
 
-// The most batches of one kind that run at once. More would save a little waiting, but each has the cost of a two-phase commit.
+// The most batches of one kind that run at once. More would save a little waiting, but each has the
+// cost of a two-phase commit.
 constexpr size_t kMostRunningBatches = 3;
 // The time after which a step without an answer is stalled. It is longer than a step takes between
 // regions, and shorter than an election.

@@ -59,7 +59,7 @@ class TxnQueue {
     SlotSet slots = {};
     size_t keys = 0;
     size_t bytes = 0;
-    std::weak_ptr<Coordinator> coordinator = {};                 // from its start on
+    std::weak_ptr<Coordinator> coordinator = {};  // from its start on
     bool is_stalled = false;
 
     bool HasRoomFor(size_t more_members, size_t more_keys, size_t more_bytes) const {
@@ -87,11 +87,11 @@ class TxnQueue {
   Forwarding& home_;
   Batches waiting_;  // bounded by what each connection may have under way
   Batches running_;
-  SlotSet stalled_;  // the slots for which a transaction has got no answer
+  SlotSet stalled_;                 // the slots for which a transaction has got no answer
   int64_t contended_until_ms_ = 0;  // see PrefersCommonCoordinator, for both
   int64_t in_doubt_until_ms_ = 0;
   bool starts_soon_ = false;  // a task of StartSoon is on its way
-  bool has_timer_ = false;  // WatchForStalls has set one
+  bool has_timer_ = false;    // WatchForStalls has set one
 };
 
 }  // namespace holdfast::engine

@@ -128,7 +128,7 @@ struct FiberRun {
   // Not 0: it has come to a key of another partition, and waits until then for all of them.
   int64_t wants_all_until_ns = 0;
   bool has_left_partitions = false;  // see Repeat::kOnAllPartitions
-  bool restarts_on_all = false;  // when it is undone: see LongRuns::RestartOnAll
+  bool restarts_on_all = false;      // when it is undone: see LongRuns::RestartOnAll
   // Of a transaction that has given way: others have run since its conditions were looked at. What
   // it has WATCHed, as LongRuns::AsFound said when it began.
   std::vector<WatchedKey> watched;

@@ -218,10 +218,10 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   TxnId id_;
   int64_t attempt_ms_ = 0;  // when it began
   size_t runs_ = 0;
-  size_t missing_ = 0;    // the number of outstanding answers
-  int64_t asked_ms_ = 0;  // since when
+  size_t missing_ = 0;              // the number of outstanding answers
+  int64_t asked_ms_ = 0;            // since when
   std::optional<PeerReply> error_;  // the first one among them
-  uint32_t failed_ = 0;  // the partition whose error that is
+  uint32_t failed_ = 0;             // the partition whose error that is
   // The worst verdict so far, ignoring kTaken.
   TxnAnswer::Verdict verdict_ = TxnAnswer::Verdict::kYes;
   Workspace::Changes changes_;

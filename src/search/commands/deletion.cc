@@ -51,9 +51,9 @@ void SendDeletions(engine::Client* client, const engine::Command& command, engin
     if (std::ranges::count(replies, ":1\r\n") > 0) return SendDeletions(owner, command, words);
     const std::string_view last[] = {words[0], words[1], "", words[3]};
     const engine::Engine& node = owner->core->engine();
-    engine::RunData(
-        owner, command, last,
-        FindDestination(node.map(), node.wide_scripts(), command, last, &owner->key_positions));
+    const engine::Destination where =
+        FindDestination(node.map(), node.wide_scripts(), command, last, &owner->key_positions);
+    engine::RunCommand(owner, command, last, where, /*failed=*/engine::Way::kOwnSteps);
   };
   engine::AskEachPartition(client, command, step, go_on);
 }

@@ -1,0 +1,34 @@
+// The two ways in which a request runs while it is dispatched (way.h): on a partition of the
+// client's own core, or on one of another core of this node. For the second, the client's thread
+// locks that core and runs the request itself (engine/core_lock.h), which is quicker than a message
+// there and another back.
+//
+//     core 0, with the partition  ────────┐            ┌── turn: proposes, opens the gate ──▶ reply
+//     core 1, with the client     read ── lock, run, unlock ──▶ reply, if its gate is open
+//
+// Loop thread of the client's core.
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include "dispatch/way.h"
+#include "engine/client/client.h"
+#include "partition/partition.h"
+#include "request/command.h"
+
+namespace holdfast::engine {
+
+// Takes the core lock if the way needs it, and returns the partition if that admits the requests
+// now. Null: the way has failed. `passes_script`: see Partition::Admit. REQUIRES: the way is kHere
+// or kLockedCore.
+Partition* EnterPartition(const Client& client, Way way, uint32_t id,
+                          std::span<const Request> requests, bool passes_script);
+// Runs one command in one of these ways, and replies. False: the way has failed, and nothing was
+// done.
+[[nodiscard]] bool RunAtOnce(Client* client, Way way, uint32_t id, const Request& request);
+// If the request has published something (ExecContext::WhenCommitted), the client's next request
+// waits until that is out, so that what it publishes itself comes later.
+void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result);
+
+}  // namespace holdfast::engine

@@ -1,0 +1,90 @@
+#include "dispatch/way.h"
+
+namespace holdfast::engine {
+namespace {
+
+bool HasKeys(const Command& command) {
+  return command.route == Route::kKeys || command.route == Route::kMultiPartition;
+}
+
+// Only `reads: local` allows that, since the copies have no common moment at which all of them are
+// up to date.
+bool MayReadCopies(const RequestFacts& request, const NodeFacts& node) {
+  if (!node.reads_locally || !node.follows_all || request.key_partitions < 2) return false;
+  if (request.has_once || request.open_replies > 0) return false;
+  return request.command->route == Route::kMultiPartition && IsKeyRead(*request.command);
+}
+
+bool RunsAtomically(const Command& command, const NodeFacts& node) {
+  if (command.route == Route::kByCursor || command.has(kNeverAtomic)) return false;
+  // SCRIPT KILL and its like have to reach partitions that a script keeps busy.
+  if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
+  if (!node.in_cluster) return true;
+  if (!node.is_upgraded) return false;
+  // A command that only counts or lists keys isn't worth that leaders move, or stay together.
+  return command.may_write() || HasKeys(command) || node.leads_all_alike;
+}
+
+// Nullopt: it runs on one partition after all.
+std::optional<Way> WayOnSeveral(const RequestFacts& request, const NodeFacts& node,
+                                bool may_read_copies) {
+  if (request.command == nullptr) return node.is_upgraded ? Way::kMultiPartition : Way::kRefused;
+  if (request.is_pinned) {
+    if (node.is_upgraded) return Way::kMultiPartition;
+    return std::nullopt;
+  }
+  const Command& command = *request.command;
+  if (may_read_copies && MayReadCopies(request, node)) return Way::kCopies;
+  if (RunsAtomically(command, node)) return Way::kMultiPartition;
+  if (!HasKeys(command)) return command.has(kOnlyAtomic) ? Way::kRefused : Way::kEachPartition;
+  // It only might use keys that it doesn't name. Its handler refuses those of other partitions.
+  if (request.key_partitions < 2) return std::nullopt;
+  // ONCE has one receipt, for the whole request.
+  const bool may_be_split = command.route == Route::kMultiPartition && !request.has_once;
+  return may_be_split ? Way::kEachPartition : Way::kRefused;
+}
+
+bool MayReadAsFollower(const RequestFacts& request, const NodeFacts& node) {
+  if (!request.is_readonly && !node.reads_locally) return false;
+  if (!node.has_copy || node.is_meta || request.command == nullptr) return false;
+  // It must not overtake earlier requests of its connection, unless those are such reads too.
+  if (request.open_replies != request.follower_reads) return false;
+  return IsKeyRead(*request.command) && !request.command->has(kInternal);
+}
+
+Way WayOnOne(const RequestFacts& request, const NodeFacts& node) {
+  if (request.needs_stream_ends) return Way::kRouted;
+  if (!node.leads) return MayReadAsFollower(request, node) ? Way::kFollowerRead : Way::kRouted;
+  // A request runs at once only if no earlier one has to run first.
+  if (node.is_on_this_core) {
+    return request.is_behind_series || node.has_busy_lane ? Way::kRouted : Way::kHere;
+  }
+  return request.pending_requests > 0 || request.needs_own_thread ? Way::kRouted : Way::kLockedCore;
+}
+
+}  // namespace
+
+// Scripts don't count, since they may run anything. Nor does LOCKINFO: a lease counts from when the
+// leader executed its grant, which a follower sees only once that is committed. Nor do
+// searches, which may have to delete expired keys.
+bool IsKeyRead(const Command& command) {
+  return command.has(kReadonly) && !command.may_write() && !command.has(kBlocking) &&
+         !command.searches() && (command.acl & (kAclLock | kAclScripting)) == 0 && HasKeys(command);
+}
+
+Way ChooseWay(const RequestFacts& request, const NodeFacts& node, std::optional<Way> failed) {
+  const auto is_open = [failed](Way way) { return !failed.has_value() || way > *failed; };
+  if (!is_open(Way::kHere)) return Way::kRouted;
+  if (request.needs_no_partition) return Way::kSession;
+  const bool has_own_steps = request.command != nullptr && request.command->send != nullptr;
+  if (has_own_steps && !request.is_pinned && is_open(Way::kOwnSteps)) return Way::kOwnSteps;
+  // The commands of an EXEC were queued by an earlier map. Their keys may have been split since.
+  const bool may_be_split = request.command == nullptr && !request.is_pinned && node.is_replaced;
+  if (request.has_several_partitions() || may_be_split) {
+    const std::optional<Way> way = WayOnSeveral(request, node, is_open(Way::kCopies));
+    if (way.has_value()) return *way;
+  }
+  return WayOnOne(request, node);
+}
+
+}  // namespace holdfast::engine
