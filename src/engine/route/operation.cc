@@ -35,7 +35,7 @@ Operation::Operation(Forwarding* home, Description&& description)
       answer_gated_(std::move(description.answer_gated)),
       prepare_(std::move(description.prepare)),
       reply_slot_(description.slot),
-      partitions_(std::move(description.partitions)) {
+      partition_ids_(std::move(description.partitions)) {
   CHECK(is_ordered_ ? reply.client != 0 : !is_pipelined_);
   CHECK(answer_ != nullptr || request.IsCommand());
 }
@@ -271,10 +271,10 @@ bool Operation::FollowsKeys() const {
 }
 
 void Operation::FollowKeys() {
-  CHECK(state_ == State::kQueued && members_.empty());
-  partitions_ = PartitionsOf(host_.map(), host_.wide_scripts(), request);
-  request.partition = partitions_.front();
-  if (partitions_.size() == 1) return;
+  CHECK(state_ == State::kQueued && partitions_.empty());
+  partition_ids_ = PartitionsOf(host_.map(), host_.wide_scripts(), request);
+  request.partition = partition_ids_.front();
+  if (partition_ids_.size() == 1) return;
   request.type = request.IsCommand() ? PeerRequestType::kMultiPartitionCommand
                                      : PeerRequestType::kMultiPartitionExec;
 }
@@ -319,7 +319,8 @@ void Operation::OnReply(PeerReply&& result) {
   // This node has to have heard of the change by the time of the reply. As the leader it has.
   const bool has_listeners = writes() && (host_.has_caching_clients() || StartsMoves(request));
   if (!has_listeners || home_.Leads(request.partition)) return Finish(std::move(result));
-  FinishAfterCaches(std::move(result), has_several ? partitions_ : std::vector{request.partition});
+  FinishAfterCaches(std::move(result),
+                    has_several ? partition_ids_ : std::vector{request.partition});
 }
 
 void Operation::OnSealed() {

@@ -3,6 +3,10 @@
 // the attempt ended, and the operation's RetryState says what follows. dispatch/README.md has the
 // diagram of states.
 //
+// An *attempt* is one try to run the request. If it takes several partitions of another node, or is
+// part of a series, its receiver makes an operation for it as well. That one *is an attempt*: it
+// never sends the request on, but gives it back to the operation that owns it.
+//
 // These rules hold, and are checked:
 // - The state changes only in Enter, by the table in operation_state.h. kAnswered is final, so a
 //   request gets one reply.
@@ -77,9 +81,9 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
                                               std::vector<std::string> replies)>;
   using Prepare = absl::AnyInvocable<void(std::shared_ptr<Operation>)>;
 
-  // All that an operation is told. Nothing of it is changed from outside afterwards.
+  // All that an operation is told. The code that makes it changes none of this afterwards.
   struct Description {
-    PeerRequest request = {};
+    PeerRequest request = {};  // each attempt fills in what its leader has to know
     // The connection, and its place for the reply. Client 0: the node itself asks. Slot 0: there is
     // no place, or none yet (AnswerAt).
     uint64_t client = 0;
@@ -90,8 +94,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
     bool is_ordered = true;
     // The connection's next requests may be dispatched before its reply, and go along with it.
     bool is_pipelined = false;
-    // Another operation owns the request, and has sent it here as one attempt. That one gets it
-    // back if it has to go to another node, and ends its watches.
+    // Another operation owns the request, and has sent it here as one attempt. That one also ends
+    // the request's watches.
     bool is_attempt = false;
     bool tracks_reads = false;       // see RouteHost::TrackReads
     bool reads_unconfirmed = false;  // see Caller
@@ -117,7 +121,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // The same for consecutive requests of a connection, which have come together.
   using Series = std::vector<std::shared_ptr<Operation>>;
   static void StartAll(const Series& series);
-  // The request ran at once, and waits for keys in its partition, which has kept `args`.
+  // The request ran at once, and waits for keys in its partition. That has kept `args`, and returns
+  // them by OnGivenBack.
   void AdoptBlocked(Args args);
   // The request ran at once, and was suspended. Under the partition's core lock.
   void AdoptSuspended(Partition* partition);
@@ -234,12 +239,14 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void AttemptMultiPartition();
   // Whether this attempt must not run any more, since its sender may have given it up.
   bool MayBeSuperseded();
+  // Keeps partitions at the node where they were gathered, if the request needs one node.
   void KeepGathered();
   // Runs the local transaction once the connection's earlier operations have run.
   void RunBehindEarlier();
-  // Fills `members_` and `cores_`, and `partitions_` if that is empty.
+  // Fills `partitions_` and `cores_`, and `partition_ids_` if that is empty.
   void FindPartitions();
   void ForgetPartitions();
+  // Adds a partition of this core, if the request has none and one fits.
   void AddOwnPartition();
   // A distributed attempt has found that one node has to lead. `needed`: see Coordinator::Result.
   void NeedOneNode(std::vector<uint32_t> needed);
@@ -260,6 +267,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void GoElsewhere();
   // Looks again in a moment, or refuses the request when its time is up.
   void WaitForLeaders();
+  // Goes on when the connection's earlier requests have reached their cores.
   void Fence();
 
   // ---- operation_series.cc: attempts together with the next operations.
@@ -285,12 +293,14 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool IsOvertakenInSeries() const;
   // The partition whose leader coordinates the request while coordinators contend for slots.
   uint32_t MeetingPartition();
+  // Makes the attempt as a distributed transaction, which it shares if it can.
   void Coordinate();
   void CoordinateAlone();
   // This operation and those behind it that can share a distributed transaction.
   Series SeriesToShare();
   // Returns whether it has sent the series to the core that others contend with.
   bool DelegateToCommonCoordinator(const Series& series);
+  // Enters kCoordinated, and returns what the coordinator needs of the operation.
   Coordinator::Member AsMember();
   void OnCoordinated(Coordinator::Result result);
 
@@ -300,20 +310,23 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void LockCores();
   // Runs this operation, and those behind it that can run at once, too.
   void RunLocalTxns();
-  // Returns whether the request has run for good. Without `may_wait` it stays queued if it can't
-  // start. Adds the size of its replies to `reply_bytes`.
+  // Returns whether the request has run, and won't again, so that the next one may. Without
+  // `may_wait` it stays queued if it can't start. Adds the size of its replies to `reply_bytes`.
   bool RunLocalTxn(bool may_wait, size_t* reply_bytes);
   // Returns whether all partitions take the request now. Otherwise it waits, or is refused.
   bool Admit(std::span<const Request> requests, bool may_wait);
   // The error for a blocking request that an earlier attempt may have served; else empty.
   std::string_view TakeMarks();
+  // Waits in the partition's queue for what `admission` names.
   void HoldAt(Partition* partition, Admission admission);
+  // Waits for the keys, in the queues of all their partitions.
   void Block(const LocalTxn::Blocked& blocked);
   // Whether a partition has ended the wait for keys, so that OnServed follows. Locks the cores.
   bool NoticeEndOfWait();
   void LeaveKeyQueues();
+  // Has OnRun called when the suspended request is over. `first`: the partition that runs it.
   void AwaitRun(Partition* first);
-  // On the thread that holds the core locks. `is_home`: that is the client's.
+  // Takes the result, on the thread that holds the core locks. `is_home`: that is the client's.
   void OnRun(Partition* first, bool is_home, const ExecResult& result,
              std::vector<std::string> replies);
 
@@ -350,23 +363,24 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool has_yielded_ = false;        // see YieldsToPipeline
   bool has_delegated_ = false;      // it was the first of a series, which it is only once
 
-  // ---- Of a multi-partition request, and of any attempt.
+  // ---- Of a multi-partition request, and of an operation that is an attempt.
   Args borrowed_;  // the command's arguments during Start; empty: the request has them
-  std::vector<uint32_t> partitions_;  // see Description; they change with splits and merges
-  // The object of each of `partitions_`, valid while the map has it. Empty: they are to be found.
-  std::vector<Partition*> members_;
-  std::vector<uint32_t> cores_;  // of `members_`, in rising order, each once
+  std::vector<uint32_t> partition_ids_;  // see Description; they change with splits and merges
+  // The object of each of `partition_ids_`, valid while the map has it. Empty: they are to be
+  // found.
+  std::vector<Partition*> partitions_;
+  std::vector<uint32_t> cores_;  // of `partitions_`, in rising order, each once
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
   bool needs_one_node_ = false;    // a distributed attempt has found that
   bool has_lost_lead_ = false;     // see MayBeSuperseded
   bool has_timer_ = false;         // see WaitForLeaders
   bool has_unwatched_ = false;     // a local transaction has ended its watches
-  bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `members_`
+  bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `partitions_`
   uint32_t timed_at_ = 0;          // then: the one that ends the wait
   std::weak_ptr<char> held_;       // lives while a partition's queue is going to wake it
   // Values that were loaded for it in one partition stay while it waits for those of the next.
   std::vector<ValuePin> kept_values_;
-  std::weak_ptr<Coordinator> coordinator_;
+  std::weak_ptr<Coordinator> coordinator_;  // of a transaction that it has for itself
 };
 
 }  // namespace holdfast::engine

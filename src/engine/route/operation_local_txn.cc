@@ -27,7 +27,7 @@ class Operation::Waker final : public KeyWaiter {
 };
 
 void Operation::LockCores() {
-  CHECK(!members_.empty() && members_.size() == partitions_.size());
+  CHECK(!partitions_.empty() && partitions_.size() == partition_ids_.size());
   // All threads take the locks in this order, which prevents deadlocks.
   CHECK(std::ranges::adjacent_find(cores_, std::greater_equal()) == cores_.end());
   host_.LockCores(cores_);
@@ -76,8 +76,8 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   // A blocking request makes no distributed attempt that would find this out; see MayRunLocal.
   const auto is_large = [&](Partition* one) { return one->participant().IsTooLarge(requests[0]); };
   if (blocks() && Family() == PartitionStanding::kGathered &&
-      std::ranges::any_of(members_, is_large)) {
-    host_.ColocateLeaders(partitions_, /*required=*/true);
+      std::ranges::any_of(partitions_, is_large)) {
+    host_.ColocateLeaders(partition_ids_, /*required=*/true);
   }
   retry.RenewDeadline();
   BeginAttempt(home_.NowMs());
@@ -90,14 +90,14 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   caller.in_transaction = !request.IsCommand();
   caller.retry = is_in_key_queues_;
   if (Previous() != nullptr) {
-    for (const uint32_t id : partitions_) home_.NoteRun(reply.client, id, writes());
+    for (const uint32_t id : partition_ids_) home_.NoteRun(reply.client, id, writes());
   }
-  const auto own = std::ranges::find(members_, &home_.core(), &Partition::host);
-  Partition* const first = own == members_.end() ? members_.front() : *own;
+  const auto own = std::ranges::find(partitions_, &home_.core(), &Partition::host);
+  Partition* const first = own == partitions_.end() ? partitions_.front() : *own;
   std::vector<std::string> replies;
   const auto local_txn =
-      request.IsMultiPartition() ? std::make_shared<LocalTxn>(members_, first) : nullptr;
-  CHECK(local_txn != nullptr || (is_attempt_ && members_.size() == 1));
+      request.IsMultiPartition() ? std::make_shared<LocalTxn>(partitions_, first) : nullptr;
+  CHECK(local_txn != nullptr || (is_attempt_ && partitions_.size() == 1));
   const ExecResult result =
       request.type == PeerRequestType::kCommand
           ? first->Execute(requests[0], caller, {}, &replies.emplace_back())
@@ -129,8 +129,8 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
 
 std::string_view Operation::TakeMarks() {
   if (!request.in_doubt) return {};
-  for (Partition* const member : members_) {
-    const std::string_view error = member->waits().TakeMarked(request.author, request.waited_ms);
+  for (Partition* const partition : partitions_) {
+    const std::string_view error = partition->waits().TakeMarked(request.author, request.waited_ms);
     if (!error.empty()) return error;
   }
   return {};
@@ -142,29 +142,30 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
                       {},
                       /*is_multi_partition=*/Previous() == nullptr,
                       /*in_local_txn=*/request.IsMultiPartition()};
-  for (Partition* const member : members_) {
-    Admission admission = member->Admit(origin, requests, /*passes_script=*/false, request.watched);
+  for (Partition* const partition : partitions_) {
+    Admission admission =
+        partition->Admit(origin, requests, /*passes_script=*/false, request.watched);
     if (admission.waits() && may_wait) {
       // If the partition is kept for another request, that one may need the others next.
-      const bool gives_way = member->runs().turns().kept_until_ns() != 0;
-      for (Partition* const other : members_) {
-        if (gives_way && other != member) other->runs().turns().GiveWay(origin);
+      const bool gives_way = partition->runs().turns().kept_until_ns() != 0;
+      for (Partition* const other : partitions_) {
+        if (gives_way && other != partition) other->runs().turns().GiveWay(origin);
       }
-      HoldAt(member, std::move(admission));
+      HoldAt(partition, std::move(admission));
       return false;
     }
     // A backup has to see all of a transaction or nothing.
-    const bool is_being_cut = member->apply_queue().holds_commits();
+    const bool is_being_cut = partition->apply_queue().holds_commits();
     // A busy script would refuse the request, which it mustn't if that waits for keys already.
-    const bool waits_for_script = is_in_key_queues_ && member->runs().runs_alone();
-    if (!admission.runs() || !member->ready() || is_being_cut || waits_for_script) {
+    const bool waits_for_script = is_in_key_queues_ && partition->runs().runs_alone();
+    if (!admission.runs() || !partition->ready() || is_being_cut || waits_for_script) {
       if (may_wait) WaitForLeaders();
       return false;
     }
   }
-  for (Partition* const member : members_) {
-    member->latches().NoteLocalRuns();
-    member->runs().turns().NoteCame(origin);
+  for (Partition* const partition : partitions_) {
+    partition->latches().NoteLocalRuns();
+    partition->runs().turns().NoteCame(origin);
   }
   return true;
 }
@@ -204,28 +205,29 @@ void Operation::Block(const LocalTxn::Blocked& blocked) {
     one.args = OwnedArgs(std::vector<std::string_view>(wait.args.begin(), wait.args.end()));
   }
   // When a key has another type than the request takes, it may be right for those behind it.
-  for (Partition* const member : members_) {
-    if (is_in_key_queues_) member->waits().ServeBehind(reply, wait.in_line);
+  for (Partition* const partition : partitions_) {
+    if (is_in_key_queues_) partition->waits().ServeBehind(reply, wait.in_line);
   }
-  std::vector<Partition*> members = members_;
-  std::stable_partition(members.begin(), members.end(), [this](Partition* member) {
-    return request.once.has_value() && member->Owns(SlotOf(*request.once));
+  std::vector<Partition*> in_order = partitions_;
+  std::stable_partition(in_order.begin(), in_order.end(), [this](Partition* partition) {
+    return request.once.has_value() && partition->Owns(SlotOf(*request.once));
   });
   const int64_t now_ms = home_.NowMs();
-  for (Partition* const member : members) {
+  for (Partition* const partition : in_order) {
     BlockedRequest entry;
     for (const std::string& key : blocked.keys) {
-      if (member->Owns(KeySlot(key))) entry.keys.push_back(key);
+      if (partition->Owns(KeySlot(key))) entry.keys.push_back(key);
     }
     std::vector<Wait::Due> due = wait.due;
-    std::erase_if(due, [member](const Wait::Due& of) { return !member->Owns(KeySlot(of.key)); });
+    std::erase_if(due,
+                  [partition](const Wait::Due& of) { return !partition->Owns(KeySlot(of.key)); });
     if (entry.keys.empty()) {
-      member->waits().NoteDue(one.db, due);
+      partition->waits().NoteDue(one.db, due);
       continue;
     }
     if (!is_in_key_queues_) {
       is_in_key_queues_ = true;
-      timed_at_ = member->id();
+      timed_at_ = partition->id();
       entry.once = request.once;
       // When its node asks again, that attempt takes the place of this one (TakeMarked).
       if (is_attempt_) entry.caller.author = request.author;
@@ -244,8 +246,8 @@ void Operation::Block(const LocalTxn::Blocked& blocked) {
     entry.has_due = !due.empty();
     entry.in_vain = wait.in_vain;
     entry.began_ms = now_ms;
-    entry.key_waiter = std::make_shared<Waker>(&host_.ForwardingOf(*member), shared_from_this());
-    member->waits().WaitHere(std::move(entry), due);
+    entry.key_waiter = std::make_shared<Waker>(&host_.ForwardingOf(*partition), shared_from_this());
+    partition->waits().WaitHere(std::move(entry), due);
   }
 }
 
@@ -253,11 +255,11 @@ bool Operation::NoticeEndOfWait() {
   if (!is_in_key_queues_) return false;
   LockCores();
   const auto at =
-      static_cast<size_t>(std::ranges::find(partitions_, timed_at_) - partitions_.begin());
-  CHECK(at < members_.size());
+      static_cast<size_t>(std::ranges::find(partition_ids_, timed_at_) - partition_ids_.begin());
+  CHECK(at < partitions_.size());
   // A partition that a split has taken off the map ends no wait. The request follows its keys.
   if (host_.map().Find(timed_at_) == nullptr) return false;
-  if (members_[at]->waits().IsWaiting(reply)) return false;
+  if (partitions_[at]->waits().IsWaiting(reply)) return false;
   LeaveKeyQueues();
   Enter(State::kRunning);
   return true;
@@ -267,9 +269,9 @@ void Operation::LeaveKeyQueues() {
   if (!is_in_key_queues_) return;
   is_in_key_queues_ = false;
   LockCores();
-  for (size_t i = 0; i < members_.size(); ++i) {
+  for (size_t i = 0; i < partitions_.size(); ++i) {
     // A partition in which it waits for no key may have gone without waking it.
-    if (host_.map().Find(partitions_[i]) != nullptr) members_[i]->waits().EndWait(reply);
+    if (host_.map().Find(partition_ids_[i]) != nullptr) partitions_[i]->waits().EndWait(reply);
   }
 }
 

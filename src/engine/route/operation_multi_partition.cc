@@ -30,30 +30,30 @@ void Operation::AttemptMultiPartition() {
     if (MayBeSuperseded() || (pipeline_ != nullptr && pipeline_->is_broken)) return GiveBack();
   }
   const SlotMap& map = host_.map();
-  if (!std::ranges::all_of(partitions_, [&map](uint32_t id) { return map.Serves(id); })) {
+  if (!std::ranges::all_of(partition_ids_, [&map](uint32_t id) { return map.Serves(id); })) {
     // One of its partitions has been split or merged.
     if (is_attempt_ && blocks()) return GiveBack();
     ForgetPartitions();
     needs_one_node_ = false;  // it finds out anew, and for which partitions
   }
-  if (members_.empty()) FindPartitions();
+  if (partitions_.empty()) FindPartitions();
   if (!request.IsMultiPartition() && !RunsAt(host_.node_id())) return GiveBack();
   if (Family() == PartitionStanding::kGathered && !IsLoneSearch()) KeepGathered();
-  if (!home_.LeadsAll(partitions_) || !MayRunLocal()) return GoElsewhere();
+  if (!home_.LeadsAll(partition_ids_) || !MayRunLocal()) return GoElsewhere();
   // Requests that the router still has for these partitions came earlier, and have to run first.
   const Router& router = home_.router();
   const auto is_busy = [&router](uint32_t id) { return router.busy(id); };
-  if (!router.idle() && std::ranges::any_of(partitions_, is_busy)) return WaitForLeaders();
+  if (!router.idle() && std::ranges::any_of(partition_ids_, is_busy)) return WaitForLeaders();
   Previous() == nullptr ? RunLocalTxns() : RunBehindEarlier();
 }
 
-// The partitions stay gathered only while requests ask for that.
+// They stay there only while requests ask for that.
 void Operation::KeepGathered() {
   // With older nodes a distributed transaction can't wait for keys of a database in memory.
   const bool waits_in_memory =
       blocks() && !home_.core().AllRead(kProtocolWithSharedTxns) &&
-      (members_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
-  if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partitions_, /*required=*/true);
+      (partitions_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
+  if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partition_ids_, /*required=*/true);
 }
 
 void Operation::RunBehindEarlier() {
@@ -61,7 +61,7 @@ void Operation::RunBehindEarlier() {
   // An earlier request that is sent again after the fence begins a new epoch of its lane, and
   // needs another fence.
   uint64_t epochs = 0;
-  for (const uint32_t id : partitions_) epochs += router.epoch(id);
+  for (const uint32_t id : partition_ids_) epochs += router.epoch(id);
   if (epochs == fenced_epochs_) return RunLocalTxns();
   if (!router.idle()) return;  // a fence says nothing of other nodes, so it stays queued
   fenced_epochs_ = epochs;
@@ -85,14 +85,14 @@ bool Operation::MayBeSuperseded() {
 }
 
 void Operation::FindPartitions() {
-  CHECK(members_.empty() && !is_in_key_queues_);
+  CHECK(partitions_.empty() && !is_in_key_queues_);
   CHECK(request.IsMultiPartition() || is_attempt_);
-  if (partitions_.empty()) {
+  if (partition_ids_.empty()) {
     KeepArgs();
     // An attempt on one partition goes by its declared keys, also if it runs a script.
     const bool goes_by_slots = !request.IsMultiPartition() && !Slots().empty();
-    partitions_ = goes_by_slots ? PartitionsOfSlots(host_.map(), Slots())
-                                : PartitionsOf(host_.map(), host_.wide_scripts(), request);
+    partition_ids_ = goes_by_slots ? PartitionsOfSlots(host_.map(), Slots())
+                                   : PartitionsOf(host_.map(), host_.wide_scripts(), request);
   }
   // A partition of this core is added so that the commands can run here. A blocking request gets
   // none, since it would depend on that partition during its whole wait. Nor does a request that
@@ -101,16 +101,16 @@ void Operation::FindPartitions() {
     const bool gathers = Family() != 0 && NeedsOneNode();
     if (!gathers) AddOwnPartition();
   }
-  CHECK(std::ranges::adjacent_find(partitions_, std::greater_equal()) == partitions_.end());
+  CHECK(std::ranges::adjacent_find(partition_ids_, std::greater_equal()) == partition_ids_.end());
   kept_values_.clear();
   cores_.clear();
   fenced_epochs_ = 0;
-  members_.reserve(partitions_.size());
-  cores_.reserve(partitions_.size());
+  partitions_.reserve(partition_ids_.size());
+  cores_.reserve(partition_ids_.size());
   const SlotMap& map = host_.map();
-  for (const uint32_t id : partitions_) {
+  for (const uint32_t id : partition_ids_) {
     const uint32_t core = map.Get(id).core;
-    members_.push_back(host_.ForwardingOf(core).host().FindPartition(id));
+    partitions_.push_back(host_.ForwardingOf(core).host().FindPartition(id));
     const auto behind = std::ranges::lower_bound(cores_, core);
     if (behind == cores_.end() || *behind != core) cores_.insert(behind, core);
   }
@@ -118,8 +118,8 @@ void Operation::FindPartitions() {
 
 void Operation::ForgetPartitions() {
   LeaveKeyQueues();
+  partition_ids_.clear();
   partitions_.clear();
-  members_.clear();
 }
 
 // Where partitions have to be copied for it, a script gets only those that it has used so far. If
@@ -129,9 +129,9 @@ void Operation::NeedOneNode(std::vector<uint32_t> needed) {
   needs_one_node_ = true;
   retry.RenewDeadline();
   const auto serves = [this](uint32_t id) { return host_.map().Serves(id); };
-  if (!std::ranges::all_of(partitions_, serves) || Family() == 0) return;
+  if (!std::ranges::all_of(partition_ids_, serves) || Family() == 0) return;
   const bool may_undo =
-      request.watched.empty() && std::ranges::none_of(members_, &Partition::databases_in_memory);
+      request.watched.empty() && std::ranges::none_of(partitions_, &Partition::databases_in_memory);
   const auto may_use_others = [&](const PeerCommand& one) {
     const Args args = one.args.args();
     return RunsScript(*one.command) ? !may_undo || host_.wide_scripts().Has(args[1])
@@ -140,7 +140,7 @@ void Operation::NeedOneNode(std::vector<uint32_t> needed) {
   const bool is_narrow =
       std::ranges::all_of(needed, serves) && std::ranges::none_of(request.commands, may_use_others);
   ForgetPartitions();
-  if (is_narrow) partitions_ = std::move(needed);
+  if (is_narrow) partition_ids_ = std::move(needed);
   FindPartitions();
 }
 
@@ -149,19 +149,19 @@ void Operation::NeedOneNode(std::vector<uint32_t> needed) {
 void Operation::AddOwnPartition() {
   const SlotMap& map = host_.map();
   const auto is_own = [&](uint32_t id) { return map.Get(id).core == reply.core; };
-  if (std::ranges::any_of(partitions_, is_own)) return;
-  const PartitionStanding& first = *map.Get(partitions_.front()).standing;
+  if (std::ranges::any_of(partition_ids_, is_own)) return;
+  const PartitionStanding& first = *map.Get(partition_ids_.front()).standing;
   for (const SlotMap::Row& row : map.partitions()) {
     // The request would wait for one with a suspended run, or be refused.
     if (row.core != reply.core || host_.FindPartition(row.id)->runs().suspended()) continue;
     if (row.standing->leader() == first.leader() && row.standing->family() == first.family()) {
-      return AddPartitions({row.id}, &partitions_);
+      return AddPartitions({row.id}, &partition_ids_);
     }
   }
 }
 
 uint64_t Operation::Family() const {
-  return host_.map().Get(partitions_.front()).standing->family();
+  return host_.map().Get(partition_ids_.front()).standing->family();
 }
 
 bool Operation::NeedsOneNode() const {
@@ -179,16 +179,16 @@ bool Operation::NeedsOneNode() const {
 // blocking request is sent can't find that out.
 bool Operation::MayRunLocal() const {
   const uint64_t family = Family();
-  if (family == 0 || partitions_.size() == 1) return true;
+  if (family == 0 || partition_ids_.size() == 1) return true;
   if (!blocks() && NeedsOneNode()) return true;
   const auto is_alike = [&](uint32_t id) {
     return host_.map().Get(id).standing->family() == family;
   };
-  if (!std::ranges::all_of(partitions_, is_alike)) return false;
+  if (!std::ranges::all_of(partition_ids_, is_alike)) return false;
   return family != PartitionStanding::kGathered || blocks();
 }
 
-bool Operation::AllHaveLeaders() const { return HaveLeaders(host_.map(), partitions_); }
+bool Operation::AllHaveLeaders() const { return HaveLeaders(host_.map(), partition_ids_); }
 
 // A distributed transaction would keep its other keys latched while it waits for a leader. Of a
 // script, only the declared keys count.
@@ -209,9 +209,9 @@ void Operation::GoElsewhere() {
   KeepArgs();
   kept_values_.clear();
   const auto leader_of = [this](uint32_t id) { return host_.map().Get(id).standing->leader(); };
-  const raft::NodeId leader = leader_of(partitions_.front());
+  const raft::NodeId leader = leader_of(partition_ids_.front());
   const bool is_colocated =
-      std::ranges::all_of(partitions_, [&](uint32_t id) { return leader_of(id) == leader; }) &&
+      std::ranges::all_of(partition_ids_, [&](uint32_t id) { return leader_of(id) == leader; }) &&
       MayRunLocal();
   if (!is_colocated && IsLoneSearch()) {
     if (is_attempt_) return GiveBack();
@@ -221,7 +221,7 @@ void Operation::GoElsewhere() {
     return Finish(std::move(refusal));
   }
   const Colocation coming =
-      is_colocated ? Colocation::kSoon : host_.ColocateLeaders(partitions_, NeedsOneNode());
+      is_colocated ? Colocation::kSoon : host_.ColocateLeaders(partition_ids_, NeedsOneNode());
   if (coming == Colocation::kTooLarge) return Refuse(kTooMuchToBorrow);
   const bool is_distributed = coming == Colocation::kNo && !NamesKeyWithoutLeader();
   const bool is_forwarded = is_colocated && leader != raft::kNoNode && leader != host_.node_id();
@@ -233,7 +233,7 @@ void Operation::GoElsewhere() {
   LeaveKeyQueues();
   if (Previous() != nullptr) return;  // it stays queued
   if (is_distributed) return Coordinate();
-  request.partition = partitions_.front();
+  request.partition = partition_ids_.front();
   if (!blocks() && DelegateToLeader()) return;
   Submit();
 }
@@ -256,7 +256,7 @@ void Operation::WaitForLeaders() {
   if (is_attempt_) return GiveBack();
   if (!AllHaveLeaders()) return Refuse(kClusterDown);
   if (home_.core().draining()) return Refuse(kTryAgain);
-  const bool gathers = Family() == PartitionStanding::kGathered && !home_.LeadsAll(partitions_);
+  const bool gathers = Family() == PartitionStanding::kGathered && !home_.LeadsAll(partition_ids_);
   Refuse(gathers ? kGathering : kPartitionsBusy);
 }
 

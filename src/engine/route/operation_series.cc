@@ -85,11 +85,11 @@ bool Operation::RunsAt(raft::NodeId node) {
   const auto is_slot_there = [&](uint16_t slot) { return is_there(map.OfSlot(slot).id); };
   if (!std::ranges::all_of(Slots(), is_slot_there)) return false;
   // FindPartitions needs partitions that still serve, and may add further ones.
-  if (!std::ranges::all_of(partitions_, is_there)) return false;
-  if (members_.empty()) FindPartitions();
-  if (!std::ranges::all_of(partitions_, is_there) || !MayRunLocal()) return false;
+  if (!std::ranges::all_of(partition_ids_, is_there)) return false;
+  if (partitions_.empty()) FindPartitions();
+  if (!std::ranges::all_of(partition_ids_, is_there) || !MayRunLocal()) return false;
   // The keys of an attempt on one partition may have been split since it was sent.
-  return request.IsMultiPartition() || partitions_.size() == 1;
+  return request.IsMultiPartition() || partition_ids_.size() == 1;
 }
 
 bool Operation::LetsClientGoOn() {

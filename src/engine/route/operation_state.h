@@ -10,9 +10,12 @@ enum class OperationState : uint8_t {
   kNew,  // not started
 
   // ---- Between attempts. Each attempt is chosen in kQueued.
-  kQueued,     // behind an earlier operation of its connection, paused, or about to be woken
-  kWaiting,    // for leaders, for a partition's queue, or for keys of several partitions
-  kPreparing,  // for its arguments, or until earlier operations have reached their cores
+  kQueued,   // behind an earlier operation of its connection, paused, or about to be woken
+  kWaiting,  // for leaders, for a partition's queue, or for keys of several partitions
+
+  // ---- It waits for its arguments, or until earlier operations have reached their cores. Other
+  // wake-ups are ignored meanwhile.
+  kPreparing,
 
   // ---- An attempt is under way, and its end will be reported.
   kRouted,       // in the router's lane, or at the partition to which that has sent it
