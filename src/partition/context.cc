@@ -450,7 +450,9 @@ uint64_t ExecContext::Copy(Key* source, Key* target, bool moves) {
   Emit(&effect, target);
   if (!target->replaced) Notify(*target, kNewKeyEvents, "new");
   if (moves) source->object = source->database->table.Find(source->hashed);
-  if (!target->database->in_memory) partition_->values().NoteCopy(*target, moves, bytes);
+  if (!target->database->in_memory) {
+    partition_->values().NoteCopy(*target, partition_->open_index_, moves, bytes);
+  }
   return effect.meta.revision;
 }
 

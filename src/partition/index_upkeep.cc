@@ -128,7 +128,7 @@ void IndexUpkeep::Work() {
 }
 
 void IndexUpkeep::LoadColdKeys(const data::Database& database, const data::Index& index) {
-  if (partition_->memory_ != Partition::Memory::kWhole) return;
+  if (!partition_->has_whole_memory()) return;
   const std::vector<const data::Object*> first = index.ColdKeys(1);
   ColdValues& values = partition_->values();
   if (first.empty() || values.IsLoading(ColdValues::ColdValueOf(database, *first[0]))) return;

@@ -1,6 +1,7 @@
 #include "partition/partition.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
@@ -49,9 +50,12 @@ Partition::Partition(Options options)
       handed_out_(options.applied_index),
       memory_index_(options.applied_index),
       apply_queue_(this, host_, options.board),
-      reads_(this, host_, options.first_round),
-      sessions_(this, host_, options.founded),
-      values_(this, host_, keyspace_->max_revision(), options.smallest_dropped,
+      reads_(this, host_, options.first_round,
+             {.read = std::bind_front(&Partition::ReadNow, this),
+              .answer = std::bind_front(&Partition::AnswerNow, this)}),
+      deferred_(this, std::bind_front(&Partition::Account, this)),
+      sessions_(this, host_, &expirer_, options.founded),
+      values_(this, host_, &expirer_, keyspace_->max_revision(), options.smallest_dropped,
               options.list_end_bytes),
       runs_(this, options.long_elements, options.long_slice_ns) {
   histories_.recent().Reset(*keyspace_);

@@ -103,7 +103,9 @@ class Partition : public replica::StateMachine {
   // Leadership::period while it is ready, else 0.
   uint64_t ready_period() const { return is_sealed() ? 0 : leadership_.period(); }
   // Its memory contains exactly the entries up to applied_index(), which are all committed.
-  bool follows() const { return !leadership_.leads() && memory_ == Memory::kWhole; }
+  bool follows() const { return !leadership_.leads() && has_whole_memory(); }
+  // False while memory has effects that were taken back, until their keys are read from the store.
+  bool has_whole_memory() const { return memory_ == Memory::kWhole; }
 
   // Whether this node is a member of the group. If not, the partition is empty or about to be
   // emptied, and gets no more entries.
@@ -313,21 +315,16 @@ class Partition : public replica::StateMachine {
   // They run commands on it.
   friend class ExecContext;
   friend class LocalTxn;
-  // Its parts use what follows, but not each other's fields.
-  friend class ColdValues;
-  friend class DeferredReplies;
-  friend class IndexUpkeep;
+  // These parts use what follows, but not each other's fields. The other parts get the little that
+  // they need of it from their constructors.
   friend class Eviction;
   friend class Expirer;
   friend class Participant;
   friend class Workspace;
   friend class Handover;
   friend class Histories;
-  friend class Latches;
   friend class LongRuns;
-  friend class ReadRounds;
   friend class Receipts;
-  friend class Sessions;
   friend class ApplyQueue;
   friend class WaitingRequests;
   Expirer& expirer() { return expirer_; }
@@ -545,11 +542,11 @@ class Partition : public replica::StateMachine {
   WaitingRequests waits_{this, host_};
   Receipts receipts_{this, host_};
   Histories histories_{this, host_};
-  Latches latches_{this, host_};
+  Latches latches_{this, host_, &expirer_, &load_};
   Participant participant_{this, host_};
   Handover handover_{this, host_};
   IndexUpkeep indexes_{this, host_};
-  DeferredReplies deferred_{this};
+  DeferredReplies deferred_;
   Sessions sessions_;
   ColdValues values_;
   LongRuns runs_;

@@ -32,7 +32,7 @@ void Sessions::EndKeysOf(const data::SessionId& session, int64_t now_ms) {
       if (partition_->latches().PutsOffEnd(*database, object->key())) {
         gone_.insert(session);
       } else {
-        partition_->expirer().EmitExpiry(db, database, object, now_ms);
+        expirer_->EmitExpiry(db, database, object, now_ms);
       }
     }
   }

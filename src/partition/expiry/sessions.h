@@ -14,6 +14,7 @@
 
 namespace holdfast::engine {
 
+class Expirer;
 class Partition;
 class PartitionHost;
 
@@ -23,8 +24,8 @@ inline constexpr size_t kMaxSessionKeys = 10'000;
 class Sessions {
  public:
   // `founded`: see SlotMap::founded.
-  Sessions(Partition* partition, PartitionHost* host, uint32_t founded)
-      : partition_(partition), host_(host), founded_(founded) {}
+  Sessions(Partition* partition, PartitionHost* host, Expirer* expirer, uint32_t founded)
+      : partition_(partition), host_(host), expirer_(expirer), founded_(founded) {}
 
   // Of a session whose key is in this partition.
   data::SessionId IdOf(const data::Object& session) const {
@@ -65,6 +66,7 @@ class Sessions {
 
   Partition* const partition_;
   PartitionHost* const host_;
+  Expirer* const expirer_;
   const uint32_t founded_;
   SessionsElsewhere sessions_elsewhere_;
   std::set<data::SessionId> gone_;  // and some of their keys are left

@@ -156,7 +156,8 @@ struct DeferredReplies::Reply {
   std::string bytes;
 };
 
-DeferredReplies::DeferredReplies(Partition* partition) : partition_(partition) {}
+DeferredReplies::DeferredReplies(Partition* partition, Account account)
+    : partition_(partition), account_(std::move(account)) {}
 
 DeferredReplies::~DeferredReplies() = default;
 
@@ -247,8 +248,8 @@ bool DeferredReplies::RunSlice(Reply* reply) {
     return false;
   }
   reply->ReturnClosedGates();
-  partition_->Account({&reply->command, reply->args.args(), reply->db}, reply->caller.get(),
-                      reply->took_ns, reply->bytes);
+  account_({&reply->command, reply->args.args(), reply->db}, reply->caller.get(), reply->took_ns,
+           reply->bytes);
   return true;
 }
 

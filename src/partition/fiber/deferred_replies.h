@@ -8,10 +8,13 @@
 // A part of the partition that ran the command, on that one's thread.
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "partition/context.h"
@@ -22,7 +25,11 @@ namespace holdfast::engine {
 
 class DeferredReplies {
  public:
-  explicit DeferredReplies(Partition* partition);
+  // Counts a command whose reply is written, with the time that it took.
+  using Account =
+      absl::AnyInvocable<void(const Request&, const Caller&, int64_t ns, std::string_view reply)>;
+
+  DeferredReplies(Partition* partition, Account account);
   ~DeferredReplies();
 
   // ---- These three follow each other for a request.
@@ -45,6 +52,7 @@ class DeferredReplies {
   bool RunSlice(Reply* reply);
 
   Partition* const partition_;
+  Account account_;
   std::vector<std::unique_ptr<Reply>> replies_;
   size_t turn_ = 0;
   int64_t looked_ms_ = 0;  // when LookForAbandoned asked last

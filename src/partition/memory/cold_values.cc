@@ -86,7 +86,7 @@ void ColdValues::AddExpiring(const Request& request, std::vector<ColdValue>* exp
     const data::HashedKey key = partition_->keyspace().Hash(request.args[static_cast<size_t>(i)]);
     if (!partition_->Owns(key.slot)) continue;
     const data::Object* const object = database.table.Find(key);
-    if (object == nullptr || !partition_->expirer().HasManyDue(database, object, now_ms)) continue;
+    if (object == nullptr || !expirer_->HasManyDue(database, object, now_ms)) continue;
     expiring->push_back(ColdValueOf(database, *object));
   }
 }
@@ -104,9 +104,9 @@ bool ColdValues::ExpireAwaitedElements() {
   Key key{keyspace.Hash(name), 0, keyspace.Physical(physical), nullptr};
   if (key.database != nullptr) key.object = key.database->table.Find(key.hashed);
   const int64_t now_ms = host_->NowMs();
-  if (key && partition_->expirer().HasManyDue(*key.database, key.object, now_ms)) {
+  if (key && expirer_->HasManyDue(*key.database, key.object, now_ms)) {
     key.db = keyspace.LogicalOf(physical);
-    partition_->expirer().ExpireElements(&key, now_ms, Expirer::kElementsAtOnce);
+    expirer_->ExpireElements(&key, now_ms, Expirer::kElementsAtOnce);
     expiring_.push_back(expiry.record_key);
   } else {
     Wake(expiry);
@@ -139,8 +139,8 @@ void ColdValues::RequestValues(std::vector<ColdValue> values) {
   host_->LoadValues(partition_, std::move(request));
 }
 
-void ColdValues::NoteCopy(const Key& copy, bool moves, uint64_t bytes) {
-  copies_.Add(copy.object->created(), partition_->open_index_, bytes);
+void ColdValues::NoteCopy(const Key& copy, uint64_t index, bool moves, uint64_t bytes) {
+  copies_.Add(copy.object->created(), index, bytes);
   const bool has_limit = host_->config().resident_memory_bytes != 0;
   if (moves && has_limit) changed_bytes_ += copy.object->MemoryBytes();
   if (moves || has_limit) return;

@@ -29,15 +29,17 @@
 
 namespace holdfast::engine {
 
+class Expirer;
 class Partition;
 
 class ColdValues {
  public:
   // `stored_revision`: see Stored. The sizes: see PartitionOptions.
-  ColdValues(Partition* partition, PartitionHost* host, uint64_t stored_revision,
+  ColdValues(Partition* partition, PartitionHost* host, Expirer* expirer, uint64_t stored_revision,
              size_t smallest_dropped, size_t list_end_bytes)
       : partition_(partition),
         host_(host),
+        expirer_(expirer),
         smallest_dropped_(smallest_dropped),
         list_end_bytes_(list_end_bytes),
         stored_revision_(stored_revision),
@@ -87,9 +89,9 @@ class ColdValues {
   void StoreCaughtUp();
 
   // ---- Copies that the store makes.
-  // The open batch has made this key by one. Its value is loaded when the store has it, or, with a
-  // limit on resident memory, when a request wants it.
-  void NoteCopy(const Key& copy, bool moves, uint64_t bytes);
+  // The open batch, which gets `index`, has made this key by one. Its value is loaded when the
+  // store has it, or, with a limit on resident memory, when a request wants it.
+  void NoteCopy(const Key& copy, uint64_t index, bool moves, uint64_t bytes);
   // The bytes of a large collection that the request gives to another key while the store has no
   // room for that; else 0. (Also when the other key turns out to be there, and stays.)
   uint64_t CopyWithoutRoom(const Request& request) const;
@@ -137,6 +139,7 @@ class ColdValues {
 
   Partition* const partition_;
   PartitionHost* const host_;
+  Expirer* const expirer_;
   const size_t smallest_dropped_;
   const size_t list_end_bytes_;
   struct Load {

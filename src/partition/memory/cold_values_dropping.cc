@@ -55,7 +55,7 @@ uint64_t ColdValues::EndsInUse(const std::string& record_key, const data::Object
 // False also while memory has to stay as it is.
 bool ColdValues::IsAboveLimit() const {
   const uint64_t limit = host_->config().resident_memory_bytes;
-  return limit != 0 && !partition_->is_meta() && partition_->memory_ == Partition::Memory::kWhole &&
+  return limit != 0 && !partition_->is_meta() && partition_->has_whole_memory() &&
          !partition_->runs().suspended() && host_->UsedMemory() > limit;
 }
 

@@ -62,11 +62,11 @@ bool ReadRounds::CopyServes(uint32_t db) const {
 
 bool ReadRounds::ReadPart(const Request& request, const Caller& caller, std::string* out) {
   return partition_->follows() && !partition_->replica()->frozen() && CopyServes(request.db) &&
-         partition_->ReadNow(request, caller, host_->clock().MonotonicNs(), out);
+         copy_.read(request, caller, host_->clock().MonotonicNs(), out);
 }
 
 void ReadRounds::ServeAsFollower(BlockedRequest request) {
-  if (CopyServes(request.db) && partition_->AnswerNow(&request)) {
+  if (CopyServes(request.db) && copy_.answer(&request)) {
     ++host_->stats()->follower_reads;
     return;
   }

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "partition/reply/copy_progress.h"
 #include "partition/reply/follower_reads.h"
@@ -25,8 +26,22 @@ class PartitionHost;
 
 class ReadRounds {
  public:
-  ReadRounds(Partition* partition, PartitionHost* host, uint64_t first_round)
-      : partition_(partition), host_(host), open_round_(first_round), progress_(partition) {}
+  // The two ways to run a read on the follower's copy. Both return false if only the leader can
+  // answer.
+  struct CopyReader {
+    // Appends the reply to `out`.
+    absl::AnyInvocable<bool(const Request&, const Caller&, int64_t begin_ns, std::string* out)>
+        read;
+    // Delivers the reply to the request's address, and counts the command.
+    absl::AnyInvocable<bool(BlockedRequest*)> answer;
+  };
+
+  ReadRounds(Partition* partition, PartitionHost* host, uint64_t first_round, CopyReader copy)
+      : partition_(partition),
+        host_(host),
+        copy_(std::move(copy)),
+        open_round_(first_round),
+        progress_(partition) {}
 
   // The round that this turn's reads wait for, and the last one that is confirmed.
   uint64_t open_round() const { return open_round_; }
@@ -68,6 +83,7 @@ class ReadRounds {
 
   Partition* const partition_;
   PartitionHost* const host_;
+  CopyReader copy_;
   uint64_t open_round_;
   uint64_t confirmed_round_ = 0;
   uint64_t confirmed_index_ = 0;

@@ -110,9 +110,8 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool in_loca
     if (!Keeps(database, key.key)) continue;
     // A read that finds a key expired deletes it.
     const data::Object* const object = heeds_time ? database.table.Find(key) : nullptr;
-    const bool writes =
-        command.may_write() ||
-        (object != nullptr && partition_->expirer().IsDue(database, object, host_->NowMs()));
+    const bool writes = command.may_write() ||
+                        (object != nullptr && expirer_->IsDue(database, object, host_->NowMs()));
     if (const std::optional<TxnId> id = InTheWay(database, key.key, writes)) return Obstacle{*id};
   }
   return std::nullopt;
@@ -190,7 +189,7 @@ void Latches::Hold(const Obstacle& obstacle, std::string connection, HeldRequest
     closed_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   }
   if (request.is_multi_partition) local_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
-  ++partition_->load_.waits_for_holds;
+  ++load_->waits_for_holds;
   Line& line = lines_[obstacle.id];
   line.wants_all |= obstacle.wants_all;
   WaitReason reason = awaited::Latch{obstacle.id};
@@ -221,7 +220,7 @@ void Latches::Wake(const TxnId& id) {
   const auto line = lines_.extract(id);
   if (line.empty()) return;
   // Where transactions follow each other, no Tick finds the slot free.
-  if (line.mapped().puts_off_ends) partition_->expirer().EndWhatIsDue();
+  if (line.mapped().puts_off_ends) expirer_->EndWhatIsDue();
   for (const auto& [db, key] : line.mapped().keys) partition_->waits().Wake(db, key);
   partition_->waits().ServeReadyKeys();
   partition_->queue().Wake(awaited::Latch{id});

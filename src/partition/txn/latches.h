@@ -35,8 +35,10 @@
 
 namespace holdfast::engine {
 
+class Expirer;
 class Partition;
 class PartitionHost;
+struct PartitionLoad;
 
 class Latches {
  public:
@@ -54,7 +56,8 @@ class Latches {
     bool is_whole() const { return !slots.empty() && slots.back() == data::kEverySlot; }
   };
 
-  Latches(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
+  Latches(Partition* partition, PartitionHost* host, Expirer* expirer, PartitionLoad* load)
+      : partition_(partition), host_(host), expirer_(expirer), load_(load) {}
 
   // Whether there is no latch. There may still be intents; see Partition::has_latches.
   bool empty() const { return latched_.empty(); }
@@ -136,6 +139,8 @@ class Latches {
 
   Partition* const partition_;
   PartitionHost* const host_;
+  Expirer* const expirer_;
+  PartitionLoad* const load_;
   std::map<TxnId, Latch> latched_;
   absl::flat_hash_map<uint16_t, absl::InlinedVector<TxnId, 1>> by_slot_;
   std::map<TxnId, Line> lines_;
