@@ -532,6 +532,7 @@ void Partition::NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t 
 
 bool Partition::ReadNow(const Request& request, const Caller& caller, int64_t begin_ns,
                         std::string* out) {
+  CHECK_MSG(!replica_->group().is_damaged(), "a copy that awaits repair answers a read");
   if (IsLatched({&request, 1})) return false;
   resp::Writer writer(out, caller.protocol);
   ExecContext context(this, request, caller, &writer, begin_ns);

@@ -177,6 +177,7 @@ bool Partition::TellHistories(uint64_t index, const SharedBytes& payload) {
 // store.
 void Partition::TakeCommitted() {
   if (applied_index_ == handed_out_) return;
+  CHECK_MSG(!replica_->group().is_damaged(), "a copy that awaits repair applies an entry");
   data::PersistJob job;
   for (uint64_t index = applied_index_ + 1; index <= handed_out_; ++index) {
     const raft::Entry& entry = replica_->EntryAt(index);

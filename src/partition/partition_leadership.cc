@@ -66,6 +66,8 @@ bool Partition::LeadIfReady() {
     if (replica_->EntryAt(index).kind == raft::EntryKind::kData) return false;
   }
   CHECK(applied_index_ == memory_index_ && batch_.empty() && proposed_.empty());
+  // Damage is known from the start on, so this covers all requests of the leadership.
+  CHECK_MSG(!replica_->group().is_damaged(), "a copy that awaits repair begins to serve");
   leadership_.Lead(host_->clock().MonotonicMs());
   reads_.GiveReadsBack();
   open_index_ = replica_->last_index() + 1;

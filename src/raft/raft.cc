@@ -258,6 +258,7 @@ void Group::Core::FinishUpdate(const Standing& before) {
     out_->apply_last = applicable;
     applied_index_ = applicable;
   }
+  CHECK_MSG(!is_damaged() || out_->snapshots_to_send.empty(), "a snapshot of a damaged state");
   const Standing now = standing();
   CHECK_MSG(now.term >= before.term, "terms never decrease");
   if (now != before) out_->standing = now;
@@ -266,6 +267,7 @@ void Group::Core::FinishUpdate(const Standing& before) {
 
 void Group::Core::CheckInvariants() const {
   CHECK(!is_retired_ || role_ == Role::kFollower);
+  CHECK_MSG(damage_ != Damage::kPosition || has_left(), "votes without knowing its position");
   CHECK(log_.base().index <= applied_index_);
   CHECK(applied_index_ <= commit_index_);
   CHECK(applied_index_ <= durable_index_);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/fields.h"
 #include "base/log.h"
 #include "base/protocol.h"
@@ -16,7 +17,11 @@ namespace {
 constexpr int64_t kFirstAnswerMs = 2000;
 constexpr int64_t kSilentMemberMs = 10'000;
 
+constexpr size_t kDigestParts = kSlots / data::kDigestSlots;
+
+// The ranges within `slots` where the digests aren't all equal.
 std::vector<SlotRange> DifferencesOf(const std::vector<data::Digest>& digests, SlotRange slots) {
+  for (const data::Digest& digest : digests) CHECK(digest.size() == kDigestParts);
   std::vector<SlotRange> ranges;
   for (uint32_t slot = slots.first; slot <= slots.last; ++slot) {
     const uint32_t i = slot / data::kDigestSlots;
@@ -42,7 +47,9 @@ void CopyChecks::Send(raft::NodeId to, const Message& message) {
 
 void CopyChecks::OnItem(raft::NodeId from, std::string_view bytes) {
   Message message;
-  if (ByteReader in(bytes); ReadFields(&in, &message) && in.empty()) Take(from, std::move(message));
+  ByteReader in(bytes);
+  const bool is_valid = ReadFields(&in, &message) && in.empty();
+  if (is_valid) Take(from, std::move(message));
 }
 
 void CopyChecks::Take(raft::NodeId from, Message message) {
@@ -83,11 +90,14 @@ void CopyChecks::Check(uint32_t partition, bool is_slow,
 }
 
 void CopyChecks::Ask(Round* round) {
+  CHECK(round->question.kind == Message::Kind::kAsk);
   for (auto& [id, member] : round->members) {
     if (member.answer.kind == Message::Kind::kDone) continue;
     const bool is_first = member.answer.kind == Message::Kind::kAsk;
-    if (core_->draining() || (id != self_ && !core_->Reaches(id)) ||
-        NowMs() - member.heard_ms > (is_first ? kFirstAnswerMs : kSilentMemberMs)) {
+    const int64_t patience_ms = is_first ? kFirstAnswerMs : kSilentMemberMs;
+    const bool is_silent = NowMs() - member.heard_ms > patience_ms;
+    const bool is_reached = id == self_ || core_->Reaches(id);
+    if (core_->draining() || !is_reached || is_silent) {
       member.answer.kind = Message::Kind::kDone;
       member.answer.copy.failure = "the node is down or busy";
     } else {
@@ -96,6 +106,8 @@ void CopyChecks::Ask(Round* round) {
   }
 }
 
+// Waits until each member has answered once. Then it names the entry for all of them, and ends the
+// check when none is working any more.
 void CopyChecks::Advance(uint64_t check) {
   Round& round = rounds_.at(check);
   data::AppliedState highest;
@@ -106,6 +118,7 @@ void CopyChecks::Advance(uint64_t check) {
     }
   }
   if (highest.index == 0) return Finish(std::move(rounds_.extract(check).mapped()));
+  // The entry is chosen once: digests of different entries can't be compared.
   if (round.question.at.index != 0) return;
   round.question.at = highest;
   Ask(&round);
@@ -116,8 +129,10 @@ void CopyChecks::Finish(Round round) {
   checked.index = round.question.at.index;
   std::vector<data::Digest> digests;
   for (const auto& [id, member] : round.members) {
-    const CheckedCopies::Copy& copy = checked.copies[id] = member.answer.copy;
-    if (copy.digest.size() == kSlots / data::kDigestSlots) digests.push_back(copy.digest);
+    CHECK_MSG(member.answer.kind != Message::Kind::kAsk, "a verdict before a member's answer");
+    const CheckedCopies::Copy& copy = member.answer.copy;
+    checked.copies[id] = copy;
+    if (copy.digest.size() == kDigestParts) digests.push_back(copy.digest);
   }
   const engine::SlotMap::Row* const row = core_->engine().map().Find(round.question.partition);
   checked.differences =
@@ -137,7 +152,9 @@ void CopyChecks::Finish(Round round) {
 }
 
 void CopyChecks::TakeVerdict(const Message& message) {
-  if (jobs_.contains(message.check)) End(jobs_.extract(message.check).mapped().get(), {});
+  CHECK(message.kind == Message::Kind::kVerdict);
+  const auto job = jobs_.extract(message.check);
+  if (!job.empty()) End(job.mapped().get(), {});
   const engine::SlotMap& map = core_->engine().map();
   Known& known = known_.try_emplace(message.partition, Known{ScrubSchedule(NowMs())}).first->second;
   known.schedule.NoteDone(NowMs(), message.verdict == Verdict::kEqual);
@@ -163,10 +180,10 @@ void CopyChecks::KeepSchedule() {
   }
   differing_ = differing;
   all_since_s_ = since_s;
-  if (cluster_ == nullptr || !rounds_.empty() || !core_->engine().meta().ready() ||
-      !core_->AllRead(kProtocolWithChecks) || core_->draining()) {
-    return;
-  }
+  // The meta group's leader begins the scheduled checks, one at a time.
+  if (cluster_ == nullptr || !core_->engine().meta().ready()) return;
+  if (!rounds_.empty() || !core_->AllRead(kProtocolWithChecks) || core_->draining()) return;
+  CHECK_MSG(!known_.empty(), "the slot map lacks the meta group");
   auto next = known_.upper_bound(last_scheduled_);
   if (next == known_.end()) next = known_.begin();
   last_scheduled_ = next->first;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/processors.h"
 #include "cluster/repair/copy_checks.h"
 
@@ -11,9 +12,9 @@ namespace holdfast::cluster {
 namespace {
 
 constexpr size_t kMostCheckJobs = 16;
-// For so long a store is held at most, and a silent coordinator awaited.
+// The longest time for which a member holds its store, or waits for a silent coordinator.
 constexpr int64_t kCheckPatienceMs = 5000;
-// A slow check rests so many times as long as it has computed.
+// A slow check sleeps for this multiple of the processor time that it has used.
 constexpr int64_t kRestFactor = 100;
 
 absl::Duration ThreadTime() { return absl::Nanoseconds(ThreadCpuNs()); }
@@ -21,7 +22,15 @@ absl::Duration ThreadTime() { return absl::Nanoseconds(ThreadCpuNs()); }
 }  // namespace
 
 struct CopyChecks::Job {
-  enum class Stage : uint8_t { kNew, kHolding, kHeld, kShowing, kReading };
+  // A job passes through these in order, except that kHolding may lead back to kNew. It can end in
+  // any of them, and keeps its stage then.
+  enum class Stage : uint8_t {
+    kNew,
+    kHolding,  // the partition's core is asked to hold the store
+    kHeld,     // the coordinator has yet to name the entry
+    kShowing,  // the store is written up to that entry
+    kReading,  // a thread computes the digest
+  };
   Stage stage = Stage::kNew;
   raft::NodeId coordinator = raft::kNoNode;
   Message answer;
@@ -37,13 +46,16 @@ CopyChecks::~CopyChecks() {
 }
 
 void CopyChecks::Answer(raft::NodeId to, const Message& question) {
+  CHECK(question.kind == Message::Kind::kAsk);
   if (!jobs_.contains(question.check)) {
     if (jobs_.size() == kMostCheckJobs || question.at.index != 0) return;
-    Job& job = *(jobs_[question.check] = std::make_shared<Job>());
-    job.coordinator = to;
-    job.answer = question;
-    job.began_ms = NowMs();
+    auto added = std::make_shared<Job>();
+    added->coordinator = to;
+    added->answer = question;
+    added->began_ms = NowMs();
+    jobs_[question.check] = std::move(added);
   }
+  CHECK(jobs_.size() <= kMostCheckJobs);
   const std::shared_ptr<Job> job = jobs_.at(question.check);
   job->heard_ms = NowMs();
   if (job->answer.kind == Message::Kind::kAsk) return Hold(job);
@@ -75,6 +87,7 @@ void CopyChecks::Hold(const std::shared_ptr<Job>& job) {
       at = {partition->applied_index(), partition->replica()->TermAt(partition->applied_index())};
     }
     there.Post(0, [this, job, at] {
+      CHECK(job->stage == Job::Stage::kHolding);
       job->stage = at.index == 0 ? Job::Stage::kNew : Job::Stage::kHeld;
       if (at.index == 0 || job->ended.HasBeenNotified()) return;
       job->answer.kind = Message::Kind::kWorking;
@@ -85,6 +98,7 @@ void CopyChecks::Hold(const std::shared_ptr<Job>& job) {
 }
 
 void CopyChecks::Read(const std::shared_ptr<Job>& job, std::shared_ptr<data::DigestReader> reader) {
+  CHECK_MSG(job->stage == Job::Stage::kShowing, "a digest before the coordinator named the entry");
   if (reader == nullptr) return End(job.get(), {{}, "its store was needed for other work"});
   job->stage = Job::Stage::kReading;
   const bool is_slow = job->answer.is_slow;
@@ -92,8 +106,9 @@ void CopyChecks::Read(const std::shared_ptr<Job>& job, std::shared_ptr<data::Dig
     absl::Duration used = ThreadTime();
     Result<data::Digest> digest = reader->Read([&](uint64_t bytes) {
       const absl::Duration before = std::exchange(used, ThreadTime());
-      const absl::Duration rest =
-          std::max(kRestFactor * (used - before), absl::Microseconds(bytes * 1'000'000 / rate));
+      const absl::Duration for_processor = kRestFactor * (used - before);
+      const absl::Duration for_disk = absl::Microseconds(bytes * 1'000'000 / rate);
+      const absl::Duration rest = std::max(for_processor, for_disk);
       if (is_slow) job->ended.WaitForNotificationWithTimeout(rest);
       return job->ended.HasBeenNotified() ? Status::IoError("given up") : Status::Ok();
     });
@@ -103,11 +118,15 @@ void CopyChecks::Read(const std::shared_ptr<Job>& job, std::shared_ptr<data::Dig
   };
   std::unique_ptr<storage::IoThread>& thread = threads_[is_slow ? 1 : 0];
   if (thread == nullptr) thread = std::make_unique<storage::IoThread>("hf-check", kMostCheckJobs);
-  if (!thread->TryPost(std::move(read))) End(job.get(), {{}, "too many checks are under way"});
+  const bool posted = thread->TryPost(std::move(read));
+  if (!posted) End(job.get(), {{}, "too many checks are under way"});
 }
 
 void CopyChecks::End(Job* job, CheckedCopies::Copy copy) {
-  if (job->ended.HasBeenNotified()) return;
+  const bool has_ended = job->ended.HasBeenNotified();
+  CHECK(has_ended == (job->answer.kind == Message::Kind::kDone));
+  if (has_ended) return;
+  CHECK_MSG(copy.digest.empty() || job->stage == Job::Stage::kReading, "a digest of no store");
   job->ended.Notify();
   job->answer.kind = Message::Kind::kDone;
   job->answer.copy = std::move(copy);
@@ -126,14 +145,19 @@ void CopyChecks::TickJobs() {
     } else if (job->stage != Job::Stage::kReading) {
       if (job->began_ms < since_ms) End(job.get(), {{}, "the node lags behind the others"});
     } else {
-      // A snapshot or a move doesn't wait for the reader.
+      // The job ends when a snapshot or a move wants the store, so that these needn't wait for it.
       core_->AtPartition(id, [this, id, job = job](engine::Core& there) {
         if (there.persister().HoldStore(there.FindPartition(id)) != nullptr) return;
         there.Post(0, [this, job] { End(job.get(), {{}, "its copy is being replaced"}); });
       });
     }
   }
-  std::erase_if(jobs_, [since_ms](const auto& one) { return one.second->heard_ms < since_ms; });
+  std::erase_if(jobs_, [since_ms](const auto& one) {
+    const Job& job = *one.second;
+    if (job.heard_ms >= since_ms) return false;
+    CHECK_MSG(job.ended.HasBeenNotified(), "a job is forgotten while it may hold a store");
+    return true;
+  });
 }
 
 }  // namespace holdfast::cluster

@@ -1,8 +1,10 @@
 #include "cluster/repair/repairer.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
+#include "base/check.h"
 #include "base/log.h"
 #include "cluster/cluster.h"
 
@@ -10,10 +12,11 @@ namespace holdfast::cluster {
 namespace {
 
 constexpr uint64_t kRepairTickMs = 200;
-// For so long a restart waits that would interrupt a group, as it does while another node is away.
+// The longest delay of a restart that would cost a group its majority, as it would while another
+// node is away.
 constexpr int64_t kMostRestartDelayMs = 300'000;
-// Between two attempts to restart, or to hand a partition over, whose next leader may be damaged,
-// too.
+// The time between two attempts to restart, or to hand a partition over. The partition may come
+// back, since its next leader may be damaged too.
 constexpr int64_t kRepairAgainMs = 20'000;
 
 // Whether the other voters that the node reaches are a majority of each of its groups.
@@ -59,12 +62,12 @@ bool Repairer::AwaitsRestart() const {
 // Nodes that find damage at the same time take turns, in the order of their ids.
 int64_t Repairer::DelayMs() const {
   constexpr int64_t kTurnMs = 1500;
-  return kTurnMs * std::ranges::count_if(cluster_->view(*core_).nodes,
-                                         [this](const auto& node) {
-                                           return node.first < engine_->identity().node_id &&
-                                                  node.second.present();
-                                         }) +
-         kTurnMs;
+  CHECK_MSG(cluster_ != nullptr, "a single node restarts, though no other copy can repair it");
+  const auto goes_first = [this](const auto& node) {
+    return node.first < engine_->identity().node_id && node.second.present();
+  };
+  const int64_t nodes_ahead = std::ranges::count_if(cluster_->view(*core_).nodes, goes_first);
+  return kTurnMs * (nodes_ahead + 1);
 }
 
 void Repairer::Tick() {
@@ -73,16 +76,20 @@ void Repairer::Tick() {
   const int64_t now_ms = core_->clock().MonotonicMs();
   std::erase_if(handed_at_ms_, [&](auto& one) { return now_ms - one.second >= kRepairAgainMs; });
   for (const uint32_t id : FindDamaged()) {
-    if (engine_->Leads(id) && handed_at_ms_.emplace(id, now_ms).second) HandOver(id);
+    if (!engine_->Leads(id) || handed_at_ms_.contains(id)) continue;
+    handed_at_ms_[id] = now_ms;
+    HandOver(id);
   }
   if (!may_restart_ || !AwaitsRestart()) {
-    followed_since_ms_ = spare_since_ms_ = now_ms;
+    followed_since_ms_ = now_ms;
+    spare_since_ms_ = now_ms;
     return;
   }
-  // An orphan's partition is down already.
-  if (!IsSpare(*core_) && engine_->damage().orphans == 0 &&
-      now_ms - followed_since_ms_ < kMostRestartDelayMs)
-    spare_since_ms_ = now_ms;
+  // A restart waits until the groups can do without this node. It doesn't if there is an orphan
+  // (StoreDamage::orphans), whose partition is down already.
+  const bool has_waited_long = now_ms - followed_since_ms_ >= kMostRestartDelayMs;
+  const bool is_urgent = engine_->damage().orphans != 0 || has_waited_long;
+  if (!is_urgent && !IsSpare(*core_)) spare_since_ms_ = now_ms;
   if (now_ms - spare_since_ms_ < DelayMs()) return;
   spare_since_ms_ = now_ms + kRepairAgainMs;
   restart_();
@@ -96,7 +103,14 @@ void Repairer::HandOver(uint32_t partition) {
     const raft::NodeId next = cluster_ == nullptr ? raft::kNoNode
                                                   : NextInTurn(group.self(), group.membership(),
                                                                cluster_->view(there), status_of);
-    if (next != raft::kNoNode) return (void)damaged.replica()->Transfer(next);
+    if (next != raft::kNoNode) {
+      CHECK(next != group.self() && Contains(group.membership().voters, next));
+      const std::optional<raft::PeerStatus> status = status_of(next);
+      CHECK_MSG(status.has_value() && !status->snapshot,
+                "hands over to a copy that lacks its state");
+      (void)damaged.replica()->Transfer(next);
+      return;
+    }
     LogWarning(
         "{}: its store is damaged, and no other node can take over. This node's memory may be the "
         "last sound copy: don't restart it, and save the keys with holdfast --copy. Or restore a "

@@ -22,7 +22,7 @@ class ScrubSchedule {
  public:
   explicit ScrubSchedule(int64_t now_ms) : since_ms_(now_ms) {}
   bool IsDue(const engine::Core& core) const;
-  // Unless `is_whole`, the next time comes early, too.
+  // Starts the next interval. It is a short one unless the work was done completely (`is_whole`).
   void NoteDone(int64_t now_ms, bool is_whole) {
     since_ms_ = now_ms;
     is_early_ = !is_whole;
@@ -48,6 +48,7 @@ class Scrubber {
   // Runs `work` on the thread, unless the partition's store is being replaced. `work` returns the
   // bytes that it has read.
   void WithStore(uint32_t partition, std::function<uint64_t(storage::Store&)> work);
+  void EndReading(uint64_t bytes);
   uint64_t Scrub(storage::Store& store, const std::string& file);
 
   engine::Core* const core_;

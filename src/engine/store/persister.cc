@@ -145,6 +145,8 @@ void Persister::Write(Slot* slot) {
 }
 
 void Persister::WriteJob(Slot* slot, data::PersistJob due) {
+  CHECK_MSG(!slot->hold.has_value() || due.applied_index == slot->hold->at.index,
+            "a held store is written up to another entry than its holder has named");
   auto job = std::make_shared<data::PersistJob>(std::move(due));
   job->piece_bytes = piece_bytes();
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();

@@ -80,6 +80,8 @@ void Persister::ShowIfThere(Slot* slot) {
     return WriteJob(slot, data::TakeUpTo(&slot->pending, at));
   }
   std::shared_ptr<storage::Store> store = is_it ? HoldStore(slot->partition) : nullptr;
+  CHECK_MSG(store == nullptr || slot->stored_index == at.index,
+            "a store is shown at another entry");
   Show show = std::exchange(slot->hold->show, nullptr);
   slot->writing = true;
   ++writing_;

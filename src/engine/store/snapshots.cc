@@ -38,6 +38,7 @@ Snapshots::~Snapshots() { Stop(); }
 void Snapshots::Stop() { thread_.Stop(); }
 
 void Snapshots::Send(Partition* partition, raft::NodeId peer) {
+  CHECK_MSG(!partition->replica()->group().is_damaged(), "a copy that awaits repair is sent");
   if (core_->persister().inherits(partition)) {
     put_off_[partition->id()][peer] = partition->replica()->term();
     return;
