@@ -134,6 +134,7 @@ void Cluster::Reconcile(Side* side, engine::Partition* partition, bool hands_ove
   if (step.transfer_to != raft::kNoNode) {
     Transfer(partition, step.transfer_to);
   } else if (step.change.has_value()) {
+    CheckChange(node_, partition->id(), group.membership(), *side->view, *step.change);
     const raft::Proposal proposal = replica->ChangeMembership(*step.change);
     LogNotice("{}: members change to voters {}, learners {}: {}", partition->Name(),
               FormatIds(step.change->voters), FormatIds(step.change->learners),

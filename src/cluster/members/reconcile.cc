@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "cluster/standby/roles.h"
 #include "raft/quorum.h"
 
@@ -182,6 +183,7 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::Slot
     }
     std::erase(wanted.learners, id);
     wanted.voters.push_back(id);
+    CheckChange(self, partition, members, view, wanted);
     step.change = std::move(wanted);
     return step;
   }
@@ -205,6 +207,7 @@ ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engin
   }
   ReconcileStep step;
   if (wanted.voters != members.voters || wanted.learners != members.learners) {
+    CheckChange(self, partition, members, view, wanted);
     step.change = std::move(wanted);
     return step;
   }
@@ -217,6 +220,24 @@ ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engin
       step.transfer_to = id;
   }
   return step;
+}
+
+void CheckChange(raft::NodeId self, uint32_t partition, const raft::Membership& members,
+                 const View& view, const raft::ChangeMembership& change) {
+  CHECK_MSG(!Contains(members.voters, self) || Contains(change.voters, self),
+            "a leader takes its own vote away");
+  const Ids planned = view.plans.Of(partition).voters;
+  size_t promoted = 0;
+  for (const raft::NodeId id : change.voters) {
+    CHECK_MSG(!Contains(change.learners, id), "a node is both voter and learner");
+    if (Contains(members.voters, id)) continue;
+    ++promoted;
+    CHECK_MSG(Contains(members.learners, id), "a node without a copy gets a vote");
+    // The plan decides, not the node's zone: a plan may be older than a change of the roles.
+    const bool may_vote = planned.empty() ? !view.plans.IsStandby(id) : Contains(planned, id);
+    CHECK_MSG(may_vote, "a learner that is to stay one gets a vote");
+  }
+  CHECK(promoted <= 1);
 }
 
 raft::NodeId PlannedLeader(raft::NodeId self, uint32_t partition, const raft::Membership& members,

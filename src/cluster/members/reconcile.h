@@ -61,6 +61,12 @@ ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engin
                               const raft::Membership& members, const View& view,
                               const PeerStatusOf& status_of);
 
+// Asserts what holds for each change that the two functions above make of `members`. The leader
+// keeps its vote, no node is both voter and learner, and at most one node gets a vote. That one is
+// a learner, and a voter in the plan; where the plan names no voters, it is no standby.
+void CheckChange(raft::NodeId self, uint32_t partition, const raft::Membership& members,
+                 const View& view, const raft::ChangeMembership& change);
+
 // The node that is to lead the partition instead of `self`, if it can now; else kNoNode. A
 // leader in no-leader-zones gives way to any voter outside of them.
 raft::NodeId PlannedLeader(raft::NodeId self, uint32_t partition, const raft::Membership& members,

@@ -215,6 +215,20 @@ std::map<uint32_t, std::vector<raft::NodeId>> PlaceStandbys(const View& view,
   return standbys;
 }
 
+// Checks the roles in a partition's new plan. A node may be both voter and standby there: a voter
+// that has become a standby keeps its vote until another node can take it.
+void CheckRoles(const View& view, uint32_t partition, const Plan& plan,
+                const std::vector<PlacementNode>& standby_nodes) {
+  const auto is_standby = [&standby_nodes](raft::NodeId id) {
+    return std::ranges::count(standby_nodes, id, &PlacementNode::id) > 0;
+  };
+  CHECK_MSG(std::ranges::all_of(plan.standbys, is_standby), "a standby outside of standby-zones");
+  for (const raft::NodeId id : plan.voters) {
+    if (!is_standby(id)) continue;
+    CHECK_MSG(Contains(AsPlanned(view, partition).voters, id), "a plan gives a standby a new vote");
+  }
+}
+
 // Whether partitions are gathered at a node that isn't to lead, although another one could.
 bool IsGatheredAmiss(const View& view, const std::vector<PlacementNode>& nodes) {
   const Plans& plans = view.plans;
@@ -318,6 +332,7 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
     if (has_leaders) plan.leader = partition.leader;
     plan.standbys = std::move(standbys[partition.id]);
     if (plan == view.plans.Lasting(partition.id)) continue;
+    CheckRoles(view, partition.id, plan, standby_nodes);
     records.emplace_back(PlanKey(partition.id), plan == Plan() ? "" : PlaceValue(plan));
   }
   // Plans::has_places may go by that of a parent, which stays as long as a node is away.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/store/caught_up.h"
@@ -13,11 +14,13 @@ namespace {
 constexpr int64_t kProbeMs = 250;
 constexpr size_t kMostProbes = 64;
 constexpr int64_t kSaveCaughtUpMs = 1000;
-// By so much the copies at other standbys may be older than this node's oldest.
+// How far the stores stay behind this node's oldest copy. Other standbys' copies may be that much
+// older.
 constexpr int64_t kStoresBehindMs = 10'000;
 
 int64_t WallMinusMonotonicMs() { return SystemClock()->WallMs() - SystemClock()->MonotonicMs(); }
 
+// Whether the records show the node as a learner of a partition that is planned to stay on it.
 bool AwaitsVote(raft::NodeId self, const View& view, const engine::SlotMap& map) {
   return std::ranges::any_of(map.partition_ids(), [&](uint32_t id) {
     const Plan plan = view.plans.Lasting(id);
@@ -26,7 +29,8 @@ bool AwaitsVote(raft::NodeId self, const View& view, const engine::SlotMap& map)
   });
 }
 
-// The others may have given the node a vote by an entry that never arrived.
+// Whether one of the core's own logs has the node as a learner where it is planned to vote. The
+// records may show it as a voter already, by an entry that never arrived here.
 bool AwaitsVoteInLog(raft::NodeId self, const View& view, engine::Core& core) {
   return std::ranges::any_of(core.partitions(), [&](const auto& partition) {
     return partition->has_copy() && !partition->is_sealed() &&
@@ -60,24 +64,23 @@ int64_t LagGauge::LagMs() const {
 void LagGauge::Tick(engine::Core& core, const View& view) {
   const raft::NodeId self = engine_->identity().node_id;
   Side& side = sides_[core.number()];
-  // A disaster may interrupt the switch.
+  // A former standby goes on as one until it has all its votes, since a disaster may interrupt the
+  // switch.
   const bool was_standby = side.probed_ms.has_value();
-  const bool awaits_vote = was_standby && AwaitsVoteInLog(self, view, core);
-  if (std::exchange(side.awaits_vote, awaits_vote) != awaits_vote)
-    cores_awaiting_ += awaits_vote ? 1 : -1;
-  const bool is_standby =
-      view.plans.IsStandby(self) ||
-      (was_standby && (cores_awaiting_ > 0 || AwaitsVote(self, view, engine_->map())));
+  NoteAwaitsVote(&side, was_standby && AwaitsVoteInLog(self, view, core));
+  const bool is_in_switch =
+      was_standby && (cores_awaiting_ > 0 || AwaitsVote(self, view, engine_->map()));
+  const bool is_standby = view.plans.IsStandby(self) || is_in_switch;
   if (core.number() == 0) Save(is_standby);
   if (!is_standby) {
+    CHECK_MSG(!side.awaits_vote, "cores_awaiting_ would count this core for ever");
     side = {};
     return core.persister().StayBehind(std::nullopt);
   }
-  // After a restart without a leader, the node knows its role only from this store.
-  if (core.number() == 0 && !side.probed_ms.has_value())
-    core.persister().WriteNow(&engine_->meta());
+  // After a restart without a leader, the node knows its role only from the meta group's store.
+  if (core.number() == 0 && !was_standby) core.persister().WriteNow(&engine_->meta());
   const int64_t now_ms = SystemClock()->MonotonicMs();
-  const bool is_due = !side.probed_ms.has_value() || now_ms - *side.probed_ms >= kProbeMs;
+  const bool is_due = !was_standby || now_ms - *side.probed_ms >= kProbeMs;
   for (const auto& partition : core.partitions()) {
     const uint32_t id = partition->id();
     if (!engine_->map().Serves(id)) continue;
@@ -86,7 +89,7 @@ void LagGauge::Tick(engine::Core& core, const View& view) {
     } else if (is_due) {
       side.probes.erase(id);
       const std::lock_guard lock(mutex_);
-      copies_.try_emplace(id, Copy{now_ms, false}).first->second.is_measured = false;
+      CopyOf(id, now_ms).is_measured = false;
       if (!Contains(view.plans.Lasting(id).standbys, self)) copies_.erase(id);
     }
   }
@@ -96,8 +99,21 @@ void LagGauge::Tick(engine::Core& core, const View& view) {
   core.persister().StayBehind(now_ms - LagMs() - kStoresBehindMs);
 }
 
+void LagGauge::NoteAwaitsVote(Side* side, bool awaits_vote) {
+  if (side->awaits_vote == awaits_vote) return;
+  side->awaits_vote = awaits_vote;
+  cores_awaiting_ += awaits_vote ? 1 : -1;
+  const int awaiting = cores_awaiting_;
+  CHECK(awaiting >= 0 && awaiting <= std::ssize(sides_));
+}
+
+LagGauge::Copy& LagGauge::CopyOf(uint32_t group, int64_t now_ms) {
+  return copies_.try_emplace(group, Copy{now_ms, false}).first->second;
+}
+
 void LagGauge::Measure(engine::Partition& partition, bool probes_anew, std::deque<Probe>* probes) {
-  // Its children may have taken writes since.
+  CHECK_MSG(partition.has_copy(), "a partition without a copy would count as caught up");
+  // A sealed partition can't show that the node is up to date: its children may have taken writes.
   if (partition.is_sealed()) return;
   engine::ReadRounds& rounds = partition.reads();
   for (Probe& probe : *probes) {
@@ -111,10 +127,13 @@ void LagGauge::Measure(engine::Partition& partition, bool probes_anew, std::dequ
     probes->push_back({now_ms, rounds.open_round()});
     rounds.UseRound();
   }
+  CHECK(probes->size() <= kMostProbes);
   const std::lock_guard lock(mutex_);
-  Copy& copy = copies_.try_emplace(partition.id(), Copy{now_ms, false}).first->second;
+  Copy& copy = CopyOf(partition.id(), now_ms);
   while (!probes->empty() && probes->front().index != 0 &&
          probes->front().index <= partition.applied_index()) {
+    CHECK_MSG(probes->front().round <= rounds.confirmed_round(),
+              "caught up without a leader's word");
     copy = {probes->front().began_ms, true};
     probes->pop_front();
   }
@@ -130,7 +149,7 @@ void LagGauge::Save(bool is_standby) {
       const engine::SlotMap& map = engine_->map();
       if (map.Serves(id) || map.Find(id) == nullptr) continue;
       for (const engine::SlotMap::Row& row : map.OfSlots(map.Get(id).slots)) {
-        Copy& child = copies_.try_emplace(row.id, Copy{now_ms, false}).first->second;
+        Copy& child = CopyOf(row.id, now_ms);
         if (!child.is_measured) child.at_ms = std::min(child.at_ms, parent.at_ms);
       }
     }
@@ -145,7 +164,7 @@ void LagGauge::Save(bool is_standby) {
   if (thread_ == nullptr) thread_ = std::make_unique<storage::IoThread>("hf-standby", 1);
   const bool posted = thread_->TryPost([directory = engine_->directory(), times]() mutable {
     for (auto& [id, ms] : times) ms += WallMinusMonotonicMs();
-    // The old file stays true.
+    // A failure does no harm: the times in the old file are still true, only earlier.
     const Status status = engine::WriteCaughtUp(storage::PosixFileSystem(), directory, times);
     if (!status.ok()) LogVerbose("the standby's lag was not saved: {}", status.message());
   });

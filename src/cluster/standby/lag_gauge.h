@@ -46,10 +46,15 @@ class LagGauge {
     bool awaits_vote = false;                      // by the log of one of its groups
   };
   struct Copy {
+    // If it is measured, the copy has all writes that were acknowledged before this time. If not,
+    // the node has waited for the copy since then.
     int64_t at_ms;
-    bool is_measured;  // else `at_ms` is since when the node has waited for it
+    bool is_measured;
   };
 
+  void NoteAwaitsVote(Side* side, bool awaits_vote);
+  // Adds an unmeasured copy if the group has none. REQUIRES: mutex_ is held.
+  Copy& CopyOf(uint32_t group, int64_t now_ms);
   void Measure(engine::Partition& partition, bool probes_anew, std::deque<Probe>* probes);
   // Core 0.
   void Save(bool is_standby);

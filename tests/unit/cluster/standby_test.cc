@@ -139,6 +139,18 @@ TEST_CASE_FIXTURE(TwoRegions, "standbys that vote, as after a recovery, are demo
   for (const uint32_t id : map.group_ids()) CHECK(plans.Of(id).voters == Nodes{1, 2, 3});
 }
 
+TEST_CASE("a voter that becomes a standby has both roles until another node can take its vote") {
+  TwoRegions regions("eewe");
+  regions.now.absent[4] = PlacementNode::State::kAway;
+  regions.Settle();
+  CHECK(regions.plans.Of(0).voters == TwoRegions::Nodes{1, 2, 3});
+  CHECK(regions.plans.Of(0).standbys == TwoRegions::Nodes{3});
+  regions.now.absent.clear();
+  regions.Settle();
+  CHECK(regions.plans.Of(0).voters == TwoRegions::Nodes{1, 2, 4});
+  CHECK(regions.plans.Of(0).standbys == TwoRegions::Nodes{3});
+}
+
 TEST_CASE("nodes keep their votes while all of them are in standby zones") {
   TwoRegions regions("www");
   regions.Settle();
