@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "data/index/indexes.h"
 #include "partition/partition.h"
 
@@ -11,29 +12,45 @@ namespace {
 
 constexpr int64_t kMostForRecentKeysNs = 10'000'000;
 constexpr int64_t kBacklogSliceNs = 250'000;
-// A search indexes or expires so many keys itself, and doesn't wait.
+// The most keys that a search indexes or expires by itself. For more it waits in the queue.
 constexpr uint64_t kFewKeys = 500;
-// Long texts may take longer even so.
+// The time that a search may spend on these. It is needed since a few long texts can take longer.
 constexpr int64_t kMostForFewKeysMs = 10;
 // The time that may pass between a search's admission and its run.
 constexpr int64_t kAdmittedMs = 10;
-// Longer than it takes until a waiting request is tried again.
+// How long new searches leave an index to a waiting request. That is tried again sooner.
 constexpr int64_t kReservedMs = 5;
-// The heaps have all keys of the database, so a search has to look at those that it doesn't cover.
-constexpr uint64_t kMostDueKeys = 20'000;
+// What expired keys cost a search. The heaps have all keys of the database, so it also meets keys
+// that its index doesn't cover.
+constexpr uint64_t kCostOfSkipping = 1;
+constexpr uint64_t kCostOfDeleting = 40;
+constexpr uint64_t kMostCost = kFewKeys * kCostOfDeleting;
 
+// Whether the index is so far behind that a search has to wait for the upkeep.
 bool IsLate(const data::Index& index) {
   return index.backlog() > index.recent_keys + kFewKeys || !index.ColdKeys(1).empty();
 }
 
-// False: some is left. The requests that come next then don't try, so that the core gets free.
+// Indexes pending keys for up to 10 ms, and returns whether all are done. If not, requests leave
+// the index alone for 10 ms, so that other clients get the core.
 bool CatchUpBriefly(data::Index& index, const Clock& clock) {
+  CHECK_MSG(!index.is_pinned(), "catching up would make running searches fail");
   const int64_t began_ms = clock.MonotonicMs();
   if (began_ms < index.reserved_until_ms) return false;
-  while (index.CatchUp() && clock.MonotonicMs() - began_ms <= kMostForFewKeysMs) {
+  while (index.CatchUp()) {
+    if (clock.MonotonicMs() - began_ms > kMostForFewKeysMs) break;
   }
   if (index.backlog() > 0) index.reserved_until_ms = clock.MonotonicMs() + kMostForFewKeysMs;
   return index.backlog() == 0;
+}
+
+// Catches up at most `steps` times, and no longer than until this monotonic time.
+void CatchUpUntil(data::Index& index, uint64_t steps, const Clock& clock, int64_t until_ns) {
+  CHECK_MSG(!index.is_pinned(), "catching up would make running searches fail");
+  for (uint64_t step = 0; step < steps && clock.MonotonicNs() < until_ns; ++step) {
+    const bool had_work = index.CatchUp();
+    if (!had_work) return;
+  }
 }
 
 template <typename Visit>
@@ -47,11 +64,13 @@ void VisitDue(const data::Database& database, int64_t now_ms, const Visit& visit
 }
 
 bool HasManyDueKeys(const data::Database& database, const data::Index& index, int64_t now_ms) {
-  uint64_t weight = 0;
+  uint64_t cost = 0;
   VisitDue(database, now_ms, [&](const data::Object& object) {
-    return (weight += index.Covers(object) ? kMostDueKeys / kFewKeys : 1) <= kMostDueKeys;
+    // The search has to delete an expired key that the index covers, and only skips the others.
+    cost += index.Covers(object) ? kCostOfDeleting : kCostOfSkipping;
+    return cost <= kMostCost;
   });
-  return weight > kMostDueKeys;
+  return cost > kMostCost;
 }
 
 template <typename Visit>
@@ -93,6 +112,7 @@ size_t IndexUpkeep::MostDivided() const {
 }
 
 void IndexUpkeep::Work() {
+  CHECK(scheduled_ != nullptr);
   scheduled_ = nullptr;
   const Clock& clock = host_->clock();
   const int64_t recent_until_ns = clock.MonotonicNs() + kMostForRecentKeysNs;
@@ -100,15 +120,13 @@ void IndexUpkeep::Work() {
   VisitIndexed(partition_->keyspace(), [&](const data::Database& database) {
     const std::vector<data::Index*>& behind = database.indexes->behind();
     for (data::Index* const index : behind) {
-      uint64_t left = std::exchange(index->recent_keys, 0);
-      if (index->is_pinned()) continue;
-      while (left > 0 && clock.MonotonicNs() < recent_until_ns && index->CatchUp()) --left;
+      const uint64_t recent_keys = std::exchange(index->recent_keys, 0);
+      if (!index->is_pinned()) CatchUpUntil(*index, recent_keys, clock, recent_until_ns);
     }
     const int64_t until_ns = clock.MonotonicNs() + kBacklogSliceNs;
     for (data::Index* const index : behind) {
       if (index->is_pinned()) continue;
-      while (clock.MonotonicNs() < until_ns && index->CatchUp()) {
-      }
+      CatchUpUntil(*index, UINT64_MAX, clock, until_ns);
       goes_on |= index->backlog() > 0;
       const bool leads = partition_->ready();
       if (leads) LoadColdKeys(database, *index);
@@ -120,7 +138,8 @@ void IndexUpkeep::Work() {
     }
     database.indexes->Recount();
   });
-  if (std::exchange(wakes_, false)) {
+  if (wakes_) {
+    wakes_ = false;
     partition_->queue().Wake(awaited::Index());
     partition_->queue().Run();
   }
@@ -128,10 +147,14 @@ void IndexUpkeep::Work() {
 }
 
 void IndexUpkeep::LoadColdKeys(const data::Database& database, const data::Index& index) {
+  CHECK_MSG(partition_->ready(), "only a leader loads values");
   if (!partition_->has_whole_memory()) return;
   const std::vector<const data::Object*> first = index.ColdKeys(1);
   ColdValues& values = partition_->values();
-  if (first.empty() || values.IsLoading(ColdValues::ColdValueOf(database, *first[0]))) return;
+  if (first.empty()) return;
+  CHECK_MSG(first[0] != nullptr, "a cold row names no key");
+  // The next keys are asked for when the last ones have come.
+  if (values.IsLoading(ColdValues::ColdValueOf(database, *first[0]))) return;
   std::vector<ColdValue> wanted;
   for (const data::Object* const object : index.ColdKeys(kFewKeys)) {
     wanted.push_back(ColdValues::ColdValueOf(database, *object));
@@ -154,11 +177,12 @@ bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
     const data::Database& database = *partition_->keyspace().Logical(request.db);
     if (ReadsIndex(command, request.args)) {
       data::Index* const index = database.FindIndex(request.args[1]);
-      if (index != nullptr && MustWaitFor(database, *index, has_written && !command.has(kGuard)))
-        return true;
+      // A guard is asked before any command of its transaction runs.
+      const bool writes_first = has_written && !command.has(kGuard);
+      if (index != nullptr && MustWaitFor(database, *index, writes_first)) return true;
     } else if (RunsScript(command)) {
       bool waits = false;
-      // It may select any database.
+      // A script may select any database.
       VisitIndexed(partition_->keyspace(), [&](const data::Database& any) {
         for (data::Index* const index : any.indexes->SearchedBy(request.args[1])) {
           waits |= MustWaitFor(any, *index, /*writes_first=*/true);
@@ -174,19 +198,26 @@ bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
 bool IndexUpkeep::MustWaitFor(const data::Database& database, data::Index& index,
                               bool writes_first) const {
   const int64_t now_ms = host_->clock().MonotonicMs();
-  const auto may_wait = [&] {
+  // Notes when the wait has begun, and returns whether it may go on.
+  const auto keep_waiting = [&] {
     if (index.awaited_since_ms == 0) index.awaited_since_ms = now_ms;
     return now_ms - index.awaited_since_ms < host_->config().cluster_retry_timeout_ms;
   };
-  if (index.is_pinned() && (writes_first || index.backlog() > 0 ||
-                            !DueKeys(database, index, host_->NowMs() + kAdmittedMs).empty())) {
+  const auto would_change_index = [&] {
+    if (writes_first || index.backlog() > 0) return true;
+    return !DueKeys(database, index, host_->NowMs() + kAdmittedMs).empty();
+  };
+  if (index.is_pinned() && would_change_index()) {
     if (writes_first) index.reserved_until_ms = now_ms + kReservedMs;
-    if (may_wait()) return true;
+    if (keep_waiting()) return true;
     index.BreakPins();
   }
   if (!writes_first && now_ms < index.reserved_until_ms) return true;
   if (IsLate(index)) return !IsOverdue(index);
-  if (index.backlog() > 0 && !CatchUpBriefly(index, host_->clock()) && may_wait()) return true;
+  if (index.backlog() > 0) {
+    const bool has_caught_up = CatchUpBriefly(index, host_->clock());
+    if (!has_caught_up && keep_waiting()) return true;
+  }
   return host_->ActiveExpireEnabled() && !partition_->keyspace().has_source() &&
          HasManyDueKeys(database, index, host_->NowMs());
 }

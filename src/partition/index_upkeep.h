@@ -29,14 +29,14 @@ class IndexUpkeep {
 
   // Has the work run soon, if there is any.
   void Schedule();
-  // The same, and waiting searches are tried again. Returns whether there are any.
+  // Like Schedule, and has waiting searches tried again. Returns whether any search waits.
   bool Tick();
   // How many keys may change sides now (data::Keyspace::Divide). Each is indexed anew.
   size_t MostDivided() const;
 
-  // Whether one of the requests, which run as a unit, has to wait for its index. So has a script
-  // that has searched before. Pins that have made requests wait for cluster-retry-timeout are
-  // broken.
+  // Whether one of the requests, which run as a unit, has to wait for its index. A script counts as
+  // a search of the indexes that it has searched before. Breaks the pins of an index that has made
+  // requests wait for cluster-retry-timeout.
   bool MustWait(std::span<const Request> requests) const;
   // Whether searches have had to wait for longer than cluster-retry-timeout. They are refused then.
   bool IsOverdue(const data::Index& index) const;

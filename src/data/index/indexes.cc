@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "base/check.h"
+
 namespace holdfast::data {
 
 bool Index::Covers(const Object& object) const {
@@ -67,14 +69,16 @@ bool Indexes::Cover(ObjectType type, std::string_view name) const {
 
 void Indexes::Touch(const Object& object) {
   ForCovering(object.type(), object.key(), [&](Index* index) {
-    if (index->Touch(object) && !index->is_pinned()) ++index->recent_keys;
+    const bool became_pending = index->Touch(object);
+    if (became_pending && !index->is_pinned()) ++index->recent_keys;
     List(index);
   });
 }
 
 void Indexes::TakeSide(Indexes* from, size_t side) {
+  CHECK_MSG(all_.size() == from->all_.size(), "keys move between databases with other indexes");
   for (size_t i = 0; i < all_.size(); ++i) {
-    all_[i]->TakeSide(from->all_.at(i).get(), side);
+    all_[i]->TakeSide(from->all_[i].get(), side);
     List(all_[i].get());
     from->List(from->all_[i].get());
   }
@@ -94,17 +98,36 @@ std::span<Index* const> Indexes::SearchedBy(std::string_view script) const {
 }
 
 void Indexes::List(Index* index) {
-  if (!std::exchange(index->is_listed_, true)) behind_.push_back(index);
+  if (index->is_listed_) return;
+  index->is_listed_ = true;
+  behind_.push_back(index);
+  CHECK(behind_.size() <= all_.size());
 }
 
 void Indexes::Recount() {
   for (Index* const index : behind_) {
-    bytes_ -= std::exchange(index->counted_bytes_, index->MemoryBytes());
+    CHECK(index->is_listed_ && bytes_ >= index->counted_bytes_);
+    bytes_ -= index->counted_bytes_;
+    index->counted_bytes_ = index->MemoryBytes();
     bytes_ += index->counted_bytes_;
     index->is_listed_ = index->backlog() > 0 || !index->ColdKeys(1).empty();
   }
   std::erase_if(behind_, [](const Index* index) { return !index->is_listed_; });
   if (!behind_.empty()) std::rotate(behind_.begin(), behind_.begin() + 1, behind_.end());
+}
+
+void Indexes::CheckInvariants() const {
+  size_t bytes = 0;
+  size_t listed = 0;
+  for (const std::unique_ptr<Index>& index : all_) {
+    index->CheckInvariants();
+    CHECK(std::ranges::count(behind_, index.get()) == (index->is_listed_ ? 1 : 0));
+    const bool has_work = index->backlog() > 0 || !index->ColdKeys(1).empty();
+    CHECK_MSG(index->is_listed_ || !has_work, "the upkeep would never come to this index");
+    bytes += index->counted_bytes_;
+    listed += index->is_listed_ ? 1 : 0;
+  }
+  CHECK(bytes == bytes_ && listed == behind_.size());
 }
 
 }  // namespace holdfast::data

@@ -25,35 +25,40 @@ class Index {
  public:
   virtual ~Index() = default;
 
-  // It covers the keys of this type that have one of the prefixes.
+  // An index covers the keys of this type that have one of the prefixes.
   virtual ObjectType key_type() const = 0;
   virtual const std::vector<std::string>& prefixes() const = 0;
   bool Covers(const Object& object) const;
 
-  // Called before and after each change of a covered key. True: it wasn't pending yet.
+  // Makes a covered key pending, before and after each change of it. Returns true if the key has
+  // become pending by this call.
   virtual bool Touch(const Object& object) = 0;
   // Indexes a pending key, or makes the next few of a build pending. False: nothing is left but
   // cold keys. Breaks the pins if it changes something.
   virtual bool CatchUp() = 0;
   // The number of keys that CatchUp has yet to look at; during a build, an estimate above 0.
   virtual uint64_t backlog() const = 0;
-  // Up to `most` keys that it lacks because their values aren't in memory.
+  // Up to `most` keys that the index lacks because their values aren't in memory. None is null.
   virtual std::vector<const Object*> ColdKeys(size_t most) const = 0;
-  // Whether a search is reading it, and needs its rows to stay as they are.
+  // Whether a search is reading the index, and needs its rows to stay as they are.
   virtual bool is_pinned() const = 0;
   // Makes those searches fail.
   virtual void BreakPins() = 0;
   // See Keyspace::TakeSlots. REQUIRES: the same definition; the keys haven't moved yet.
   virtual void TakeSide(Index* from, size_t side) = 0;
   virtual size_t MemoryBytes() const = 0;
+  // Walks all rows and keys, and asserts that they fit together. For tests.
+  virtual void CheckInvariants() const = 0;
 
   IndexDefinition definition;
   // The keys that became pending since the last upkeep, while it wasn't pinned.
   uint64_t recent_keys = 0;
-  // Monotonic times, or 0: since when it is too far behind for searches; since when its pins make
-  // a request wait; and until when no search may pin it, since a transaction waits for that.
+  // The following times are monotonic, and 0 while they don't apply.
+  // Since when the index is too far behind for searches.
   int64_t late_since_ms = 0;
+  // Since when a request waits for the pins to go, or for the index to catch up.
   int64_t awaited_since_ms = 0;
+  // Until when new searches wait, so that a transaction or other clients get their turn.
   int64_t reserved_until_ms = 0;
 
  private:
@@ -78,11 +83,13 @@ class Indexes {
   void NoteScript(std::string_view script, Index* index);
   std::span<Index* const> SearchedBy(std::string_view script) const;
 
-  // Those that may have a backlog or cold keys.
+  // The indexes that may have a backlog or cold keys. No other one has any.
   const std::vector<Index*>& behind() const { return behind_; }
   // Updates behind() and MemoryBytes() after catching up, and lets another index come first.
   void Recount();
   size_t MemoryBytes() const { return bytes_; }
+  // Includes Index::CheckInvariants of each index. For tests.
+  void CheckInvariants() const;
 
  private:
   void ForCovering(ObjectType type, std::string_view name,

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "partition/partition.h"
 #include "search/query/search_request.h"
 
@@ -13,8 +14,9 @@ Index* IndexIn(const engine::Partition& partition, uint32_t db, std::string_view
 }
 
 void Snapshot::Add(const engine::Partition* partition, Index* index) {
+  CHECK_MSG(index->ColdKeys(1).empty(), "a search would miss keys that aren't in memory");
   if (!index->is_pinned()) index->awaited_since_ms = 0;
-  pinned_.push_back({partition, index, index->pin()});
+  pinned_.push_back({partition, index, index->Pin()});
 }
 
 Query Snapshot::Visible(Query query) const {
@@ -24,7 +26,7 @@ Query Snapshot::Visible(Query query) const {
 void Snapshot::CheckIntact() const {
   for (const Pinned& one : pinned_) {
     const Index* const now = IndexIn(*one.partition, db_, name_);
-    if (now != nullptr && now->pin() == one.pin) continue;
+    if (now != nullptr && now->IsPinnedBy(one.pin)) continue;
     throw Error{"TRYAGAIN the search took so long that its index had to change meanwhile"};
   }
 }

@@ -40,11 +40,20 @@ const data::Object* Index::FindKey(std::string_view name) const {
 
 // ---- Snapshots
 
+std::shared_ptr<char> Index::Pin() {
+  CHECK_MSG(backlog() == 0, "a search would miss keys that have changed");
+  CHECK_MSG(old_values_.empty(), "a search would see the values of an earlier one");
+  return pin_;
+}
+
 const data::Collection& Index::ValueOf(const Segment& segment, RowId row) const {
   const std::string_view name = segment.NameOf(row);
   if (!old_values_.empty()) {
-    if (const auto it = old_values_.find(std::string(name)); it != old_values_.end())
-      return *it->second;
+    const auto old = old_values_.find(std::string(name));
+    if (old != old_values_.end()) {
+      CHECK_MSG(segment.IsPending(row), "only a pending row has an old value");
+      return *old->second;
+    }
   }
   const data::Object* const object = FindKey(name);
   CHECK(object != nullptr && object->type() == key_type() && !object->cold());
@@ -52,9 +61,10 @@ const data::Collection& Index::ValueOf(const Segment& segment, RowId row) const 
 }
 
 void Index::KeepOldValue(const data::Object& object) {
-  if ((old_bytes_ += object.MemoryBytes()) > kMostOldBytes ||
-      object.MemoryBytes() > kLargestOldValue)
-    return BreakPins();
+  CHECK_MSG(object.collection() != nullptr, "an indexed key has lost its value without a Touch");
+  const size_t bytes = object.MemoryBytes();
+  old_bytes_ += bytes;
+  if (old_bytes_ > kMostOldBytes || bytes > kLargestOldValue) return BreakPins();
   const data::CollectionOptions options{database_.table.seed()};
   auto copy = data::NewCollection(object.type(), options);
   object.collection()->ForEach([&](std::string_view element, std::string_view value) {
@@ -71,12 +81,14 @@ void Index::BreakPins() {
 // ---- Upkeep
 
 bool Index::Touch(const data::Object& object) {
-  // So a store is loaded at full speed.
-  if (build_.has_value() && build_->cursor == 0 && segments_[object.side()] == nullptr)
-    return false;
+  // A build that has yet to begin will find the key anyway. To skip it here keeps the loading of a
+  // store fast.
+  const bool awaits_build = build_.has_value() && build_->cursor == 0;
+  if (awaits_build && segments_[object.side()] == nullptr) return false;
   Segment& segment = SegmentOf(object);
   const RowId row = segment.RowOf(object.key());
-  if (!segment.MarkPending(row)) return false;
+  const bool became_pending = segment.MarkPending(row);
+  if (!became_pending) return false;
   if (is_pinned() && segment.indexed().Contains(row)) KeepOldValue(object);
   return true;
 }
@@ -117,7 +129,10 @@ std::vector<const data::Object*> Index::ColdKeys(size_t most) const {
     if (segment == nullptr || segment->cold().empty()) continue;
     segment->cold().ForEach([&](RowId row) {
       if (objects.size() == most) return false;
-      objects.push_back(FindKey(segment->NameOf(row)));
+      // Any change of the key would have made its row pending, and so not cold.
+      const data::Object* const object = FindKey(segment->NameOf(row));
+      CHECK_MSG(object != nullptr && object->cold(), "a cold row names no cold key");
+      objects.push_back(object);
       return true;
     });
   }
@@ -126,6 +141,7 @@ std::vector<const data::Object*> Index::ColdKeys(size_t most) const {
 
 void Index::TakeSide(data::Index* from, size_t side) {
   auto* const giver = static_cast<Index*>(from);
+  CHECK_MSG(giver->definition.words == definition.words, "a segment goes to another schema");
   for (Index* const one : {this, giver}) {
     one->BreakPins();
     one->old_values_.clear();
@@ -171,6 +187,43 @@ double Index::Progress() const {
 size_t Index::MemoryBytes() const {
   return sizeof *this + schema_->fields.size() * sizeof(Field) +
          Sum([](const Segment& one) { return one.MemoryBytes(); });
+}
+
+// ---- For tests
+
+std::optional<RowId> Index::FindRow(size_t side, std::string_view name) const {
+  return segments_[side] == nullptr ? std::nullopt : segments_[side]->Find(name);
+}
+
+void Index::CheckInvariants() const {
+  for (size_t side = 0; side < segments_.size(); ++side) {
+    const Segment* const segment = segments_[side].get();
+    if (segment == nullptr) continue;
+    segment->CheckInvariants();
+    segment->ForEachRow([&](RowId row) {
+      if (segment->IsPending(row)) return;
+      const data::Object* const object = FindKey(segment->NameOf(row));
+      CHECK_MSG(object != nullptr && Covers(*object), "a row has outlived its key");
+      CHECK(object->side() == side && object->cold() == segment->cold().Contains(row));
+    });
+  }
+  for (const auto& [name, value] : old_values_) {
+    bool is_pending = false;
+    for (size_t side = 0; side < segments_.size(); ++side) {
+      const std::optional<RowId> row = FindRow(side, name);
+      is_pending |= row.has_value() && segments_[side]->IsPending(*row);
+    }
+    CHECK_MSG(is_pending, "only a pending row has an old value");
+  }
+  if (build_.has_value()) return;
+  const auto check_key = [this](const data::Object* object) {
+    const bool has_row = FindRow(object->side(), object->key()).has_value();
+    CHECK_MSG(has_row || !Covers(*object), "a covered key has no row");
+  };
+  uint64_t cursor = 0;
+  do {
+    cursor = database_.table.Scan(cursor, /*count=*/1000, check_key);
+  } while (cursor != 0);
 }
 
 }  // namespace holdfast::search

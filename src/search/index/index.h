@@ -33,13 +33,15 @@ class Index final : public data::Index {
   const std::shared_ptr<const Schema>& schema() const { return schema_; }
   // Null for a side without keys.
   const std::array<std::unique_ptr<Segment>, 2>& segments() const { return segments_; }
-  // A copy of it pins the index. The pin is broken once this returns another one.
-  // REQUIRES: backlog() == 0 when it is copied.
-  const std::shared_ptr<char>& pin() const { return pin_; }
+  // The index is pinned for as long as the result lives, or until BreakPins.
+  // REQUIRES: backlog() == 0.
+  std::shared_ptr<char> Pin();
+  // Whether this result of Pin still pins the index.
+  bool IsPinnedBy(const std::shared_ptr<char>& pin) const { return pin == pin_; }
   // The value that an indexed row was made from. Valid until another request runs.
   const data::Collection& ValueOf(const Segment& segment, RowId row) const;
 
-  // The keys that it has, and that it may yet get.
+  // The numbers of keys that the index has, and that it may yet get.
   uint64_t CountIndexed() const;
   uint64_t CountAwaited() const;
   // From 0 to 1.
@@ -57,6 +59,7 @@ class Index final : public data::Index {
   void BreakPins() override;
   void TakeSide(data::Index* from, size_t side) override;
   size_t MemoryBytes() const override;
+  void CheckInvariants() const override;
 
  private:
   // A walk over all keys of the database.
@@ -68,6 +71,8 @@ class Index final : public data::Index {
   Segment& SegmentOf(const data::Object& object);
   const data::Object* FindKey(std::string_view name) const;
   void KeepOldValue(const data::Object& object);
+  // The key's row in the segment of this side, if there is one.
+  std::optional<RowId> FindRow(size_t side, std::string_view name) const;
   uint64_t Sum(absl::FunctionRef<uint64_t(const Segment&)> count) const;
 
   const data::Database& database_;
@@ -75,7 +80,8 @@ class Index final : public data::Index {
   std::array<std::unique_ptr<Segment>, 2> segments_;
   std::optional<Build> build_{Build{0, 0}};
   std::shared_ptr<char> pin_ = std::make_shared<char>();
-  // By name. Each is freed when its key is indexed again.
+  // The values that pinned rows were made from, by name. Only a pending row has one, which is freed
+  // when the row catches up.
   absl::flat_hash_map<std::string, std::unique_ptr<data::Collection>> old_values_;
   size_t old_bytes_ = 0;  // since it was pinned
 };

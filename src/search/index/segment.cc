@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "search/index/cells.h"
 
 namespace holdfast::search {
@@ -18,6 +19,11 @@ size_t HeapBytes(const std::string& text) {
 size_t TagBytes(const std::pair<const std::string, RowSet>& entry) {
   if (entry.second.empty()) return 0;
   return sizeof entry * 4 / 3 + HeapBytes(entry.first) + entry.second.MemoryBytes();
+}
+
+// Returns whether the set has changed.
+bool AddOrRemove(RowSet* set, RowId row, bool adds) {
+  return adds ? set->Add(row) : set->Remove(row);
 }
 
 }  // namespace
@@ -67,13 +73,15 @@ void Segment::PrefetchCells(std::span<const RowId> rows) const {
 }
 
 RowId Segment::RowOf(std::string_view name) {
-  if (const std::optional<RowId> known = Find(name)) return *known;
+  const std::optional<RowId> known = Find(name);
+  if (known.has_value()) return *known;
   if (unused_.empty()) {
     unused_.push_back(static_cast<RowId>(rows_.size()));
     rows_.emplace_back();
   }
   const RowId row = unused_.back();
   unused_.pop_back();
+  CHECK_MSG(rows_[row].name == nullptr, "one row for two keys");
   std::string number;
   AppendFixed32(&number, row);
   rows_[row].name = names_.Put(name, number);
@@ -82,20 +90,25 @@ RowId Segment::RowOf(std::string_view name) {
 
 bool Segment::MarkPending(RowId row) {
   cold_.Remove(row);
-  if (std::exchange(rows_[row].is_pending, true)) return false;
+  if (rows_[row].is_pending) return false;
+  rows_[row].is_pending = true;
   pending_.push_back(row);
   return true;
 }
 
 RowId Segment::TakePending() {
+  CHECK(!pending_.empty());
   const RowId row = pending_.front();
   pending_.pop_front();
+  CHECK(rows_[row].is_pending);
+  CHECK_MSG(!cold_.Contains(row), "a row is both pending and cold");
   rows_[row].is_pending = false;
   return row;
 }
 
 void Segment::Update(const Schema& schema, RowId row, const data::Object& object) {
   Row& own = rows_[row];
+  CHECK(!own.is_pending);
   if (object.cold()) {
     MakeAbsent(schema, row);
     cold_.Add(row);
@@ -108,9 +121,8 @@ void Segment::Update(const Schema& schema, RowId row, const data::Object& object
   }
   std::string cells;
   cells.reserve(128);
-  if (const std::optional<Misfit> misfit = ReadCells(schema, *object.collection(), &cells)) {
-    return LeaveOut(schema, row, misfit->field, misfit->why);
-  }
+  const std::optional<Misfit> misfit = ReadCells(schema, *object.collection(), &cells);
+  if (misfit.has_value()) return LeaveOut(schema, row, misfit->field, misfit->why);
   const bool is_new = own.state != Row::State::kIndexed || own.created != object.created();
   if (is_new) {
     MakeAbsent(schema, row);
@@ -138,11 +150,16 @@ void Segment::ReplaceCells(const Schema& schema, RowId row, std::string_view cel
     Vocabulary* const words = columns_[field.position].words.get();
     const std::string_view before = TakeItem(&old_cells);
     std::string_view after = TakeItem(&new_cells);
-    if (!is_new && (words != nullptr ? words->IsMadeOf(before, after) : before == after)) {
+    const bool is_unchanged =
+        !is_new && (words != nullptr ? words->IsMadeOf(before, after) : before == after);
+    if (is_unchanged) {
       after = before;
     } else {
       if (!is_new) Enter(field, row, before, /*adds=*/false);
-      if (words != nullptr && !after.empty()) after = text_cell = words->Add(schema, row, after);
+      if (words != nullptr && !after.empty()) {
+        text_cell = words->Add(schema, row, after);
+        after = text_cell;
+      }
       Enter(field, row, after, /*adds=*/true);
     }
     if (!schema.texts.empty()) AppendLengthPrefixed(&kept, after);
@@ -151,8 +168,10 @@ void Segment::ReplaceCells(const Schema& schema, RowId row, std::string_view cel
 }
 
 void Segment::Erase(const Schema& schema, RowId row) {
+  CHECK_MSG(!rows_[row].is_pending && !cold_.Contains(row), "an unused row would stay listed");
   MakeAbsent(schema, row);
-  names_.Delete(std::exchange(rows_[row].name, nullptr)->key());
+  names_.Delete(NameOf(row));
+  rows_[row].name = nullptr;
   unused_.push_back(row);
 }
 
@@ -161,7 +180,8 @@ void Segment::MakeAbsent(const Schema& schema, RowId row) {
   if (own.state == Row::State::kIndexed) {
     std::string_view cells = own.cells;
     for (const Field& field : schema.fields) Enter(field, row, TakeItem(&cells), /*adds=*/false);
-    indexed_.Remove(row);
+    const bool was_indexed = indexed_.Remove(row);
+    CHECK(was_indexed);
     by_creation_.Erase({own.created, row});
   } else if (own.state == Row::State::kMisfit) {
     for (Column& column : columns_) column.misfits.Remove(row);
@@ -185,15 +205,15 @@ void Segment::Enter(const Field& field, RowId row, std::string_view cell, bool a
   Column* const column = &columns_[field.position];
   if (field.is_unindexed) return;
   if (cell.empty()) {
-    if (field.indexes_missing) adds ? column->missing.Add(row) : column->missing.Remove(row);
+    if (field.indexes_missing) AddOrRemove(&column->missing, row, adds);
   } else if (field.type == FieldType::kTag) {
     ForEachTag(field, cell,
                [&](std::string&& tag) { EnterTag(column, row, std::move(tag), adds); });
   } else if (field.type == FieldType::kText) {
-    adds ? column->with_values.Add(row) : column->with_values.Remove(row);
+    AddOrRemove(&column->with_values, row, adds);
     if (!adds) column->words->Remove(row, cell);
   } else if (field.type == FieldType::kVector) {
-    adds ? column->with_values.Add(row) : column->with_values.Remove(row);
+    AddOrRemove(&column->with_values, row, adds);
     if (adds && column->sketches != nullptr) column->sketches->Set(row, cell);
   } else {
     EnterNumbers(column, row, cell, adds);
@@ -204,7 +224,9 @@ void Segment::EnterTag(Column* column, RowId row, std::string&& tag, bool adds) 
   const auto it = adds ? column->tags.try_emplace(std::move(tag)).first : column->tags.find(tag);
   if (it == column->tags.end()) return;
   tag_bytes_ -= TagBytes(*it);
-  if (adds ? it->second.Add(row) : it->second.Remove(row)) adds ? ++entries_ : --entries_;
+  // A row may have the same tag several times, and has one entry for it.
+  const bool has_changed = AddOrRemove(&it->second, row, adds);
+  if (has_changed) adds ? ++entries_ : --entries_;
   tag_bytes_ += TagBytes(*it);
   if (it->second.empty()) column->tags.erase(it);
 }
@@ -218,8 +240,13 @@ void Segment::EnterNumbers(Column* column, RowId row, std::string_view cell, boo
     numbers.erase(std::unique(numbers.begin(), numbers.end()), numbers.end());
   }
   for (const uint64_t number : numbers) {
-    adds ? column->numbers->Insert({number, row}) : column->numbers->Erase({number, row});
-    adds ? ++entries_ : --entries_;
+    if (adds) {
+      column->numbers->Insert({number, row});
+      ++entries_;
+    } else {
+      column->numbers->Erase({number, row});
+      --entries_;
+    }
   }
 }
 
@@ -251,6 +278,61 @@ size_t Segment::MemoryBytes() const {
                        cell_bytes_ + indexed_.MemoryBytes() + by_creation_.MemoryBytes();
   const size_t settled = names_.size() - pending_.size();
   return sizeof *this + (settled < indexed_.size() ? bytes / indexed_.size() * settled : bytes);
+}
+
+// ---- For tests
+
+void Segment::ForEachRow(absl::FunctionRef<void(RowId)> visit) const {
+  for (RowId row = 0; row < rows_.size(); ++row) {
+    if (rows_[row].name != nullptr) visit(row);
+  }
+}
+
+void Segment::CheckInvariants() const {
+  size_t pending = 0;
+  size_t cold = 0;
+  size_t indexed = 0;
+  size_t cell_bytes = 0;
+  ForEachRow([&](RowId row) {
+    const Row& own = rows_[row];
+    CHECK(Find(NameOf(row)) == row);
+    CHECK(indexed_.Contains(row) == (own.state == Row::State::kIndexed));
+    if (cold_.Contains(row)) {
+      CHECK_MSG(!own.is_pending, "a row is both pending and cold");
+      CHECK_MSG(own.state == Row::State::kAbsent, "a cold row has cells");
+      ++cold;
+    }
+    pending += own.is_pending ? 1 : 0;
+    indexed += own.state == Row::State::kIndexed ? 1 : 0;
+    cell_bytes += HeapBytes(own.cells);
+  });
+  CHECK(names_.size() + unused_.size() == rows_.size());
+  CHECK(pending == pending_.size() && cold == cold_.size() && cell_bytes == cell_bytes_);
+  CHECK(indexed == indexed_.size() && indexed == by_creation_.size());
+  for (const RowId row : pending_) CHECK(rows_[row].is_pending);
+
+  uint64_t entries = 0;
+  size_t tag_bytes = 0;
+  for (const Column& column : columns_) {
+    CheckColumn(column);
+    if (column.numbers != nullptr) entries += column.numbers->size();
+    for (const auto& tag : column.tags) {
+      entries += tag.second.size();
+      tag_bytes += TagBytes(tag);
+    }
+  }
+  CHECK(entries == entries_ && tag_bytes == tag_bytes_);
+}
+
+// A search must find only indexed rows.
+void Segment::CheckColumn(const Column& column) const {
+  const auto are_indexed = [this](const RowSet& rows) { return rows.Without(indexed_).empty(); };
+  CHECK(are_indexed(column.with_values) && are_indexed(column.missing));
+  for (const auto& [tag, rows] : column.tags) CHECK(!rows.empty() && are_indexed(rows));
+  column.misfits.ForEach([this](RowId row) {
+    CHECK(rows_[row].state == Row::State::kMisfit);
+    return true;
+  });
 }
 
 }  // namespace holdfast::search

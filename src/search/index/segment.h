@@ -6,6 +6,7 @@
 #pragma once
 
 #include <absl/container/btree_map.h>
+#include <absl/functional/function_ref.h>
 
 #include <cstddef>
 #include <cstdint>
@@ -25,7 +26,7 @@
 
 namespace holdfast::search {
 
-// It uses the members for its field's type.
+// The rows of one field by their values. Only the members for the field's type are used.
 struct Column {
   absl::btree_map<std::string, RowSet> tags;
   std::unique_ptr<data::NumberTree> numbers;
@@ -52,19 +53,21 @@ class Segment {
   // Of the field's first word among all of the row. A gap after each text keeps phrases within it.
   uint64_t PlaceOf(RowId row, const Field& field) const;
   void PrefetchCells(std::span<const RowId> rows) const;
-  // REQUIRES: it is among a column's misfits.
+  // REQUIRES: the row is among a column's misfits.
   const std::string& WhyLeftOut(RowId row) const { return rows_[row].cells; }
 
   // ---- Upkeep.
   // Adds a row that no search finds, if the name has none.
   RowId RowOf(std::string_view name);
-  // False: it was pending already.
+  // A pending row waits for Update or Erase, and is never cold. Returns false if it was pending
+  // already.
   bool MarkPending(RowId row);
+  bool IsPending(RowId row) const { return rows_[row].is_pending; }
   size_t pending() const { return pending_.size(); }
   // REQUIRES: pending() > 0.
   RowId TakePending();
+  // Both REQUIRE that TakePending has just returned the row.
   void Update(const Schema& schema, RowId row, const data::Object& object);
-  // REQUIRES: it isn't pending.
   void Erase(const Schema& schema, RowId row);
   // Rows whose keys' values aren't in memory.
   const RowSet& cold() const { return cold_; }
@@ -74,6 +77,12 @@ class Segment {
   uint64_t CountEntries() const;
   size_t EntryBytes() const;
   size_t MemoryBytes() const;
+
+  // ---- For tests.
+  // Visits each row that has a name, whether or not searches find it.
+  void ForEachRow(absl::FunctionRef<void(RowId)> visit) const;
+  // Asserts that the rows, their sets and the counts fit together.
+  void CheckInvariants() const;
 
  private:
   struct Row {
@@ -86,6 +95,7 @@ class Segment {
     bool is_pending = false;
   };
 
+  void CheckColumn(const Column& column) const;
   void MakeAbsent(const Schema& schema, RowId row);
   void LeaveOut(const Schema& schema, RowId row, size_t field, std::string_view why);
   void ReplaceCells(const Schema& schema, RowId row, std::string_view cells, bool is_new);

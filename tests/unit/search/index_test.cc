@@ -1,6 +1,10 @@
 // An index against its keys, while builds, changes, cold values, splits and merges interleave.
 #include "search/index/index.h"
 
+#include <absl/strings/str_cat.h>
+#include <absl/strings/str_split.h>
+
+#include <array>
 #include <map>
 #include <memory>
 #include <set>
@@ -19,7 +23,61 @@
 namespace holdfast::search {
 namespace {
 
-// One or two keyspaces with an index on the field `n` of all hashes.
+using Facts = std::multiset<std::string>;
+
+// All that searches can learn from a segment, with the names of keys in place of their rows.
+void AddFacts(const Schema& schema, const Segment& segment, Facts* facts) {
+  const auto add_rows = [&](const std::string& what, const RowSet& rows) {
+    rows.ForEach([&](RowId row) {
+      facts->insert(absl::StrCat(std::string(segment.NameOf(row)), " ", what));
+      return true;
+    });
+  };
+  const auto add_numbers = [&](const std::string& what, const data::NumberTree& numbers) {
+    if (numbers.size() == 0) return;
+    numbers.Walk(0, /*backwards=*/false, [&](const data::NumberEntry& entry) {
+      const uint64_t number = entry.number;
+      facts->insert(absl::StrCat(std::string(segment.NameOf(entry.row)), " ", what, " ", number));
+      return true;
+    });
+  };
+  add_rows("is indexed", segment.indexed());
+  add_rows("is cold", segment.cold());
+  add_numbers("was created at", segment.by_creation());
+  for (const Field& field : schema.fields) {
+    const Column& column = segment.column(field);
+    const std::string in = absl::StrCat("in field ", field.position);
+    add_rows(in + " has a value", column.with_values);
+    add_rows(in + " has none", column.missing);
+    add_rows(in + " doesn't fit", column.misfits);
+    for (const auto& [tag, rows] : column.tags) add_rows(absl::StrCat(in, " has ", tag), rows);
+    if (column.numbers != nullptr) add_numbers(in + " has", *column.numbers);
+    if (column.words != nullptr) {
+      for (const auto& [word, id] : column.words->in_order()) {
+        add_rows(absl::StrCat(in, " has ", std::string(word)), column.words->RowsOf(id));
+      }
+      facts->insert(absl::StrCat(in, " are ", column.words->occurrences(), " words"));
+      continue;  // its cells have the ids of words, which depend on the order of arrival
+    }
+    segment.indexed().ForEach([&](RowId row) {
+      facts->insert(absl::StrCat(std::string(segment.NameOf(row)), " ", in, " has the cell ",
+                                 std::string(segment.CellOf(row, field))));
+      return true;
+    });
+  }
+}
+
+std::array<Facts, 2> FactsBySide(const Index& index) {
+  std::array<Facts, 2> facts;
+  for (size_t side = 0; side < facts.size(); ++side) {
+    const Segment* const segment = index.segments()[side].get();
+    if (segment != nullptr) AddFacts(*index.schema(), *segment, &facts[side]);
+  }
+  return facts;
+}
+
+// One or two keyspaces with two indexes. "i" is on the field `n` of all hashes. "some" has a
+// prefix, a filter, and fields whose values may be missing or unfit.
 class IndexedKeys {
  public:
   explicit IndexedKeys(uint64_t seed) : rng(seed) {
@@ -34,6 +92,12 @@ class IndexedKeys {
     map.indexes[0] = {
         {"i",
          {"SCHEMA", "n", "NUMERIC", "n", "AS", "t", "TAG", "n", "AS", "w", "TEXT", unused, "GEO"},
+         {}},
+        {"some",
+         absl::StrSplit("PREFIX 1 k1 FILTER @n!=3 SCHEMA n NUMERIC price NUMERIC INDEXMISSING "
+                        "tags TAG INDEXMISSING text TEXT point VECTOR FLAT 6 TYPE INT8 DIM 2 "
+                        "DISTANCE_METRIC L2",
+                        ' '),
          {}}};
     for (const auto& keyspace : keyspaces_) keyspace->SetDatabases(map, revision_);
   }
@@ -43,6 +107,9 @@ class IndexedKeys {
     data::Keyspace& keyspace = *keyspaces_[shares_[0].slots().Has(KeySlot(name)) ? 0 : 1];
     std::string key;
     data::AppendMetaKey(&key, KeySlot(name), 0, name);
+    const data::Object* const old = keyspace.Logical(0)->table.Find(keyspace.Hash(name));
+    // A key that keeps its generation keeps its row, where only the changed cells are replaced.
+    const uint64_t kept_generation = old != nullptr && rng.Chance(1, 2) ? old->created() : 0;
     values.erase(name);
     cold_.erase(name);
     if (rng.Chance(1, 3)) {
@@ -51,12 +118,16 @@ class IndexedKeys {
     }
     auto hash = data::NewCollection(data::ObjectType::kHash, {});
     hash->Put("n", values[name] = std::to_string(rng.Below(5)), {});
+    PutOneOf(hash.get(), "price", {"1", "2.5", "-7", "1", "2.5", "unfit"});
+    PutOneOf(hash.get(), "tags", {"a", "a,b", "b,c,b", ""});
+    PutOneOf(hash.get(), "text", {"red apples", "an apple, a red apple", "the", "pears"});
+    PutOneOf(hash.get(), "point", {"ab", "cd", "ab", "cd", "too long"});
     std::string record;
     ++revision_;
     data::AppendMeta(&record, {.type = data::ObjectType::kHash,
                                .version = 1,
                                .revision = revision_,
-                               .created = revision_});
+                               .created = kept_generation != 0 ? kept_generation : revision_});
     record += hash->Head();
     REQUIRE(keyspace.Restore(key, &record, std::move(hash)).ok());
     if (!rng.Chance(1, 20)) return;
@@ -69,7 +140,11 @@ class IndexedKeys {
     const size_t i = rng.Below(keyspaces_.size());
     if (rng.Chance(1, 20)) keyspaces_[i]->SetBoundary(rng.Below(kSlots));
     keyspaces_[i]->Divide(rng.Below(20));
-    for (uint64_t steps = rng.Below(10); steps > 0; --steps) index(i).CatchUp();
+    for (uint64_t steps = rng.Below(10); steps > 0; --steps) {
+      index(i).CatchUp();
+      index(i, "some").CatchUp();
+    }
+    keyspaces_[i]->Logical(0)->indexes->Recount();
   }
 
   void SplitOrMerge() {
@@ -88,7 +163,28 @@ class IndexedKeys {
     keyspaces_ = std::move(children);
   }
 
-  Index& index(size_t i) { return *static_cast<Index*>(keyspaces_[i]->Logical(0)->FindIndex("i")); }
+  Index& index(size_t i, std::string_view name = "i") {
+    return *static_cast<Index*>(keyspaces_[i]->Logical(0)->FindIndex(name));
+  }
+
+  void CheckInvariants() const {
+    for (const auto& keyspace : keyspaces_) keyspace->Logical(0)->indexes->CheckInvariants();
+  }
+
+  // Lets each index catch up, and compares it with a new one over the same keys.
+  void CompareWithNewIndexes() {
+    for (size_t i = 0; i < keyspaces_.size(); ++i) {
+      for (Index* const kept : {&index(i), &index(i, "some")}) {
+        Index anew(*keyspaces_[i]->Logical(0), kept->schema());
+        for (Index* const one : {kept, &anew}) {
+          while (one->CatchUp()) {
+          }
+          one->CheckInvariants();
+        }
+        REQUIRE((FactsBySide(*kept) == FactsBySide(anew)));
+      }
+    }
+  }
 
   void CatchUp() {
     std::set<std::string> cold;
@@ -130,6 +226,12 @@ class IndexedKeys {
   std::map<std::string, std::string> values;  // of the keys in memory
 
  private:
+  // Leaves the field out now and then.
+  void PutOneOf(data::Collection* hash, std::string_view field,
+                const std::vector<std::string_view>& choices) {
+    if (!rng.Chance(1, 5)) hash->Put(field, choices[rng.Below(choices.size())], {});
+  }
+
   std::unique_ptr<data::Keyspace> NewKeyspace(const data::Share& share) {
     data::Keyspace::Options options;
     options.first_slot = share.slots().first;
@@ -158,8 +260,20 @@ TEST_CASE("an index has exactly its keys, wherever a split or merge interrupts i
     if (keys.rng.Chance(1, 100)) keys.Define();
     if (keys.rng.Chance(1, 40)) keys.SplitOrMerge();
     if (!keys.rng.Chance(1, 60)) continue;
+    keys.CheckInvariants();
     keys.CatchUp();
     REQUIRE(keys.Search() == keys.values);
+  }
+}
+
+TEST_CASE("an index that has followed its keys equals one that is built anew from them") {
+  IndexedKeys keys(3);
+  for (int i = 0; i < 10'000; ++i) {
+    keys.Change();
+    if (keys.rng.Chance(1, 5)) keys.WorkALittle();
+    if (keys.rng.Chance(1, 200)) keys.SplitOrMerge();
+    if (keys.rng.Chance(1, 20)) keys.CheckInvariants();
+    if (keys.rng.Chance(1, 100)) keys.CompareWithNewIndexes();
   }
 }
 
@@ -168,12 +282,14 @@ TEST_CASE("a pinned index keeps its rows and their values until it catches up") 
   for (int round = 0; round < 20; ++round) {
     keys.CatchUp();
     const auto before = keys.values;
-    const std::shared_ptr<char> pin = keys.index(0).pin();
+    const std::shared_ptr<char> pin = keys.index(0).Pin();
     for (int i = 0; i < 200; ++i) keys.Change();
     REQUIRE(keys.Search() == before);
-    REQUIRE((keys.index(0).pin() == pin));
+    REQUIRE(keys.index(0).IsPinnedBy(pin));
+    keys.CheckInvariants();
     keys.index(0).CatchUp();
-    REQUIRE((keys.index(0).pin() != pin));
+    REQUIRE(!keys.index(0).IsPinnedBy(pin));
+    keys.CheckInvariants();
   }
 }
 
