@@ -11,6 +11,7 @@
 #include "bloom/filter.h"
 #include "bloom/module.h"
 #include "partition/context.h"
+#include "partition/throwing_handler.h"
 
 namespace holdfast::bloom {
 namespace {
@@ -28,9 +29,10 @@ constexpr std::string_view kExists = "ERR item exists";
 constexpr std::string_view kFull = "ERR non scaling filter is full";
 
 struct Refusal {
+  const std::string& Reply() const { return error; }
+
   std::string error;
 };
-struct StartsOver {};
 
 void Require(bool condition, std::string_view error) {
   if (!condition) throw Refusal{std::string(error)};
@@ -62,7 +64,8 @@ class Call {
   // base, so each begins like a short one, and starts over where it can give way.
   void Spend(uint64_t bytes) {
     const uint64_t steps = 1 + bytes / 64;
-    if (ctx.NeedsTime(steps_ += steps)) throw StartsOver();
+    steps_ += steps;
+    if (ctx.NeedsTime(steps_)) throw engine::StartsOver();
     ctx.GiveWay(steps);
   }
   // Also counts the work of testing the item's bits.
@@ -103,19 +106,11 @@ class Call {
 
 template <void (*kHandler)(Call&)>
 void Handler(ExecContext& ctx) {
-  // A receipt stores the reply, perhaps in a form that older nodes can't read.
-  const bool stores = ctx.command.may_write() || ctx.reply.protocol() == resp::kAnyProtocol;
-  if (stores && !ctx.MayWriteNewRecords(kFilterType.protocol)) return;
-  const size_t reply_begin = ctx.reply.Mark();
-  try {
+  if (!engine::MayRunOnType(ctx, kFilterType.protocol)) return;
+  engine::RunThrowingHandler<Refusal>(ctx, [&ctx] {
     Call call(ctx);
     kHandler(call);
-  } catch (const StartsOver&) {
-    ctx.reply.out()->resize(reply_begin);
-  } catch (const Refusal& refusal) {
-    ctx.reply.out()->resize(reply_begin);
-    ctx.Error(refusal.error);
-  }
+  });
 }
 
 // What a new filter is made with.

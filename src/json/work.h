@@ -18,6 +18,8 @@ inline constexpr size_t kMostMatches = 1'000'000;  // of one path
 // Thrown for bad input and at limits, mostly from deep in a recursion, and always before a key has
 // changed. Outside this folder only `search` sees it.
 struct Error {
+  std::string Reply() const { return std::string(code) + " " + text; }
+
   std::string text;
   std::string_view code = "ERR";
 };

@@ -16,6 +16,8 @@ namespace holdfast::search {
 // Thrown for bad input and at limits, always before anything has changed. It doesn't leave the
 // folder. The texts that programs match have no code in front, as in Redis.
 struct Error {
+  const std::string& Reply() const { return text; }
+
   std::string text;
 };
 

@@ -5,11 +5,10 @@
 #include "json/document/document_type.h"
 #include "json/text/number.h"
 #include "partition/partition.h"
+#include "partition/throwing_handler.h"
 
 namespace holdfast::json {
 namespace {
-
-struct StartsOver {};
 
 // One of request/errors.h.
 [[noreturn]] void ThrowCommon(std::string_view error) {
@@ -38,24 +37,15 @@ void Call::Run(engine::ExecContext& ctx, Handler handler) {
 }
 
 void Call::RunOrStartOver(absl::FunctionRef<void()> handler) {
-  // A receipt stores the reply, perhaps in a form that older nodes can't read.
-  const bool stores = ctx.command.may_write() || ctx.reply.protocol() == resp::kAnyProtocol;
-  if (stores && !ctx.MayWriteNewRecords(kDocumentType.protocol)) return;
-  try {
-    handler();
-  } catch (const StartsOver&) {
-    ctx.reply.out()->resize(reply_begin_);
-  } catch (const Error& error) {
-    ctx.reply.out()->resize(reply_begin_);
-    ctx.Error(std::string(error.code) + " " + error.text);
-  }
+  if (!engine::MayRunOnType(ctx, kDocumentType.protocol)) return;
+  engine::RunThrowingHandler<Error>(ctx, handler);
 }
 
 void Call::GiveWay(uint64_t steps) {
   const bool is_long = work.steps() >= ctx.partition().runs().long_elements();
   const bool defers = is_long && reader_ != nullptr && ctx.MayDefer();
-  if (defers && DeferRead(ctx, reader_, looked_up_)) throw StartsOver();
-  if (ctx.NeedsTime(work.steps())) throw StartsOver();
+  if (defers && DeferRead(ctx, reader_, looked_up_)) throw engine::StartsOver();
+  if (ctx.NeedsTime(work.steps())) throw engine::StartsOver();
   ctx.GiveWay(steps);
 }
 

@@ -7,6 +7,7 @@
 #include "base/protocol.h"
 #include "engine/core.h"
 #include "partition/partition.h"
+#include "partition/throwing_handler.h"
 #include "search/commands/parts.h"
 
 namespace holdfast::search {
@@ -22,7 +23,6 @@ constexpr int64_t kUsualLimitMs = 60'000;
 constexpr std::string_view kStillIndexing =
     "TRYAGAIN the index is still being built; nothing was applied";
 
-struct StartsOver {};
 struct Defers {};
 
 std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
@@ -64,14 +64,7 @@ void Call::Run(engine::ExecContext& ctx, void (*handler)(Call&)) {
   // Also for an error: a definition may not be committed yet.
   for (engine::Partition* const partition : call.partitions) ctx.DependsOn(partition);
   if (ctx.command.may_write() && !ctx.MayWriteNewRecords(kProtocolWithIndexes)) return;
-  try {
-    handler(call);
-  } catch (const StartsOver&) {
-    ctx.reply.out()->resize(call.reply_begin_);
-  } catch (const Error& error) {
-    ctx.reply.out()->resize(call.reply_begin_);
-    ctx.Error(error.text);
-  }
+  engine::RunThrowingHandler<Error>(ctx, [&] { handler(call); });
 }
 
 bool Call::IsPart() const { return !ctx.HasAllKeys() && engine::UsesOtherKeys(ctx.command, args); }
@@ -106,7 +99,7 @@ void Call::CheckRights(const Schema& schema, uint8_t access) const {
 // ---- Time
 
 bool Call::AskForTime() const {
-  if (ctx.NeedsTime(UINT64_MAX)) throw StartsOver();
+  if (ctx.NeedsTime(UINT64_MAX)) throw engine::StartsOver();
   return ctx.gives_way();
 }
 
