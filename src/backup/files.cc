@@ -132,10 +132,7 @@ Status Writer::Take(std::string_view bytes) {
 Status Writer::TakeRecords(const Block& block, std::string_view bytes) {
   // The number of partitions, and so which one is meta, is known at the end.
   if (block.number == 0) RETURN_IF_ERROR(Open("/" + FileOf(group_, kManifestGroup)));
-  RETURN_IF_ERROR(ForEachRecord(block.records, [this](std::string_view key, std::string_view) {
-    keys_ += IsKey(key) ? 1 : 0;
-    return Status::Ok();
-  }));
+  RETURN_IF_ERROR(CountKeys(block.records, &keys_));
   return Append(bytes);
 }
 

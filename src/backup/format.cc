@@ -258,4 +258,11 @@ Status OpenBlock(std::string_view bytes, Block* block) {
   return Status::Ok();
 }
 
+Status CountKeys(std::string_view records, uint64_t* keys) {
+  return ForEachRecord(records, [keys](std::string_view key, std::string_view) {
+    if (IsKey(key)) ++*keys;
+    return Status::Ok();
+  });
+}
+
 }  // namespace holdfast::backup

@@ -106,5 +106,7 @@ inline bool IsKey(std::string_view record_key) { return record_key.starts_with('
 // Visits the records of a block until `visit` fails.
 Status ForEachRecord(std::string_view records,
                      absl::FunctionRef<Status(std::string_view key, std::string_view value)> visit);
+// Adds the number of keys among the records of a block to `keys`.
+Status CountKeys(std::string_view records, uint64_t* keys);
 
 }  // namespace holdfast::backup

@@ -28,10 +28,7 @@ Status StreamCheck::TakeRecords(const backup::Block& block) {
       block.number != blocks_[block.group]++) {
     return Status::Corruption("a block is missing or out of place");
   }
-  return backup::ForEachRecord(block.records, [this](std::string_view key, std::string_view) {
-    keys_ += backup::IsKey(key) ? 1 : 0;
-    return Status::Ok();
-  });
+  return backup::CountKeys(block.records, &keys_);
 }
 
 Status StreamCheck::TakeManifest(std::string_view text) {

@@ -31,7 +31,9 @@ Status TakeBlocks(std::string* input, auto* to) {
   return Status::Ok();
 }
 
-// The check that blocks make one whole backup. Its methods are those of backup::Writer.
+// The check that blocks make one whole backup. Its methods are those of backup::Writer, but it
+// is stricter, since a stream may come from anywhere: no log, groups in rising order, and as many
+// keys as the manifest names. It also counts the manifest's bytes, so bytes() is a stream's offset.
 class StreamCheck {
  public:
   // `writer` gets each block that has passed; null: none is kept.
