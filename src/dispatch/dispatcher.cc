@@ -299,9 +299,9 @@ bool NameFields(Client* client, const Command& command, Args* args,
 }
 
 void RunNow(Client* client, const Command& command, Args args, const Destination& where) {
+  if (client->tracking == nullptr) return RunCommand(client, command, args, where);
   Tracking& tracking = client->core->tracking();
-  std::vector<std::string> without_log;
-  if (client->tracking != nullptr) without_log = tracking.KeysWithoutLog(*client, command, args);
+  const std::vector<std::string> without_log = tracking.KeysWithoutLog(*client, command, args);
   RunCommand(client, command, args, where);
   if (!without_log.empty()) tracking.TellChanged(client, without_log);
 }

@@ -92,8 +92,9 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
 }
 
 // Ends a command that has run, and doesn't block. Its reply is in `out`, from `begin` on.
-void Conclude(Client* client, Way way, Partition* partition, const Request& request,
-              const ExecResult& result, const std::string* out, size_t begin) {
+[[gnu::always_inline]] inline void Conclude(Client* client, Way way, Partition* partition,
+                                            const Request& request, const ExecResult& result,
+                                            const std::string* out, size_t begin) {
   CHECK(!result.blocked);
   if (result.suspended) {
     client->replies.Abandon();
@@ -115,7 +116,8 @@ void Conclude(Client* client, Way way, Partition* partition, const Request& requ
   if (result.announces) WaitForAnnouncement(client, partition, result);
 }
 
-void RunOnOwnCore(Client* client, Partition* partition, const Request& request) {
+[[gnu::always_inline]] inline void RunOnOwnCore(Client* client, Partition* partition,
+                                                const Request& request) {
   NoteRunHere(client, partition->id(), request.command->may_write());
   if (request.command->has(kBlocking)) {
     return RunBlocking(client, partition, request, CallerOf(*client));

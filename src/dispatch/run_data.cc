@@ -61,7 +61,8 @@ struct Target {
 };
 
 // False: the way has failed, and nothing was done.
-bool TryWay(Client* client, Way way, Args args, const Target& target) {
+[[gnu::always_inline]] inline bool TryWay(Client* client, Way way, Args args,
+                                          const Target& target) {
   const Command& command = *target.facts.command;
   switch (way) {
     case Way::kSession:
@@ -95,7 +96,8 @@ bool TryWay(Client* client, Way way, Args args, const Target& target) {
 }
 
 // Each way that fails is followed by a later one, and the last one can't fail.
-void TakeWay(Client* client, Args args, const Target& target, std::optional<Way> failed) {
+[[gnu::always_inline]] inline void TakeWay(Client* client, Args args, const Target& target,
+                                           std::optional<Way> failed) {
   while (true) {
     const NodeFacts node = FactsOf(*client->core, target.partition, target.where);
     const Way way = ChooseWay(target.facts, node, failed);

@@ -40,7 +40,8 @@ inline RequestFacts FactsOf(const Client& client, const Destination& where) {
 void AddFactsOfSeveral(Core& core, const Destination& where, NodeFacts* node);
 
 // `partition`: the one that the request runs on, if it has only one.
-inline NodeFacts FactsOf(Core& core, uint32_t partition, const Destination& where) {
+[[gnu::always_inline]] inline NodeFacts FactsOf(Core& core, uint32_t partition,
+                                                const Destination& where) {
   const Engine& engine = core.engine();
   const SlotMap& map = engine.map();
   const SlotMap::Row& row = map.Get(partition);

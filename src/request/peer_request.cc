@@ -238,6 +238,8 @@ Caller PeerRequest::MakeCaller() const {
 }
 
 void PeerRequest::SetCaller(const Caller& caller) {
+  // Appending to a string takes half the instructions of assigning to it.
+  CHECK(acl_user.empty() && address.empty() && name.empty());
   protocol = caller.protocol;
   no_touch = caller.no_touch;
   waited_ms = caller.waited_ms;
@@ -245,10 +247,10 @@ void PeerRequest::SetCaller(const Caller& caller) {
   functions_revision = caller.functions_revision;
   author = caller.author;
   acl_revision = caller.acl_revision;
-  acl_user = caller.acl_user;
+  acl_user.append(caller.acl_user);
   acl_allowed_all = caller.acl_allowed_all;
-  address = caller.address;
-  name = caller.name;
+  address.append(caller.address);
+  name.append(caller.name);
   client = caller.client;
   link = caller.link;
   client_core = caller.client_core;

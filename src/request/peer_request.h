@@ -134,7 +134,7 @@ struct PeerRequest {
   size_t MemoryBytes() const;
   // The client as a command sees it; valid as long as the request.
   Caller MakeCaller() const;
-  // The inverse of MakeCaller.
+  // The inverse of MakeCaller. REQUIRES: the request has no caller yet.
   void SetCaller(const Caller& caller);
 };
 

@@ -86,8 +86,10 @@ std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& pl
   Session& session = sessions_.at(place.client);
   const Request& asked = session.requests[place.slot - 1];
   engine::Forwarding& home = node_->forwarding(place.core);
-  engine::Operation::Description description{
-      .client = place.client, .slot = place.slot, .is_pipelined = place.client % 4 != 0};
+  engine::Operation::Description description;
+  description.client = place.client;
+  description.slot = place.slot;
+  description.is_pipelined = place.client % 4 != 0;
   engine::PeerRequest& request = description.request;
   request.address = std::to_string(place.client);
   bool has_keys = true;
@@ -129,7 +131,8 @@ void Sessions::StartWatch(const ReplyAddress& place) {
   const Request& asked = session.requests[place.slot - 1];
   const std::string& name = asked.commands[0][1];
   engine::WatchedKey key{asked.db, name, node_->map().OfKey(name).id, 0};
-  engine::Operation::Description description{.client = place.client};
+  engine::Operation::Description description;
+  description.client = place.client;
   description.request.type = PeerRequestType::kWatch;
   description.request.partition = key.partition;
   description.request.address = std::to_string(place.client);

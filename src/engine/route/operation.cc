@@ -22,8 +22,8 @@ bool StartsMoves(const PeerRequest& request) {
 }  // namespace
 
 Operation::Operation(Forwarding* home, Description&& description)
-    : Routed{.request = std::move(description.request),
-             .reply = {home->number(), description.client, description.slot}},
+    : Routed(std::move(description.request),
+             {home->number(), description.client, description.slot}),
       home_(*home),
       host_(home->host()),
       is_ordered_(description.is_ordered),

@@ -83,7 +83,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
 
   // All that an operation is told. The code that makes it changes none of this afterwards.
   struct Description {
-    PeerRequest request = {};  // each attempt fills in what its leader has to know
+    PeerRequest request;  // each attempt fills in what its leader has to know
     // The connection, and its place for the reply. Client 0: the node itself asks. Slot 0: there is
     // no place, or none yet (AnswerAt).
     uint64_t client = 0;

@@ -6,6 +6,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "request/caller.h"
 #include "request/peer_request.h"
@@ -27,14 +28,17 @@ struct LastRun {
 
 // Belongs to its client's core. While another core runs an attempt, only that one uses `request`.
 struct Routed {
-  PeerRequest request = {};
-  RetryState retry = {};
+  Routed() = default;
+  Routed(PeerRequest&& the_request, const ReplyAddress& the_reply)
+      : request(std::move(the_request)), reply(the_reply) {}
+
+  PeerRequest request;
+  RetryState retry;
   // The client's place for the reply, by which partitions know a blocked request. Client 0: the
   // node itself asks.
-  ReplyAddress reply = {};
-  std::optional<PeerCancelMode> cancel =
-      {};                     // set once the client has asked for the request to end
-  bool has_given_up = false;  // its reply is that of GiveUp
+  ReplyAddress reply;
+  std::optional<PeerCancelMode> cancel;  // set once the client has asked for the request to end
+  bool has_given_up = false;             // its reply is that of GiveUp
 
   // ---- The router's.
   int64_t deadline_ms = 0;  // held no longer than that; the time that it is outstanding is added
