@@ -202,6 +202,7 @@ void World::Machine::Reconcile(uint32_t partition, const cluster::View& view) {
   if (step.nothing() && world_->rng_.Chance(1, 4)) {
     step.transfer_to = cluster::PlannedLeader(id_, partition, group.membership(), view, status_of);
   }
+  if (step.change.has_value()) cluster::CheckChange(id_, partition, before, view, *step.change);
   if (step.transfer_to != raft::kNoNode) {
     if (replica->Transfer(step.transfer_to) == raft::Refusal::kNone) {
       ++world_->report_[Count::kTransfers];
