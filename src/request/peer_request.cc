@@ -295,7 +295,8 @@ std::string PeerReply::TakeBytes() {
   return std::move(replies[0]);
 }
 
-std::string EncodePeerRequest(const PeerRequest& request) {
+// Flattened, since most fields take one byte, and a call for each would cost more than the byte.
+[[gnu::flatten]] std::string EncodePeerRequest(const PeerRequest& request) {
   CHECK(HasItsParts(request));
   std::string out;
   out.reserve(request.MemoryBytes());

@@ -26,14 +26,14 @@ Operation::Operation(Forwarding* home, Description&& description)
              {home->number(), description.client, description.slot}),
       home_(*home),
       host_(home->host()),
+      answer_(std::move(description.answer)),
+      answer_gated_(std::move(description.answer_gated)),
+      prepare_(std::move(description.prepare)),
       is_ordered_(description.is_ordered),
       is_pipelined_(description.is_pipelined),
       is_attempt_(description.is_attempt),
       tracks_reads_(description.tracks_reads),
       reads_unconfirmed_(description.reads_unconfirmed),
-      answer_(std::move(description.answer)),
-      answer_gated_(std::move(description.answer_gated)),
-      prepare_(std::move(description.prepare)),
       reply_slot_(description.slot),
       partition_ids_(std::move(description.partitions)) {
   CHECK(is_ordered_ ? reply.client != 0 : !is_pipelined_);

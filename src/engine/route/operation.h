@@ -330,27 +330,29 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void OnRun(Partition* first, bool is_home, const ExecResult& result,
              std::vector<std::string> replies);
 
+  // Small fields stand together. With its reference counts an operation just fits into a block of
+  // 896 bytes, and jemalloc's next size costs a forwarded SET 4 % more instructions.
   Forwarding& home_;
   RouteHost& host_;
 
   // ---- See Description.
+  Answer answer_;
+  GatedAnswer answer_gated_;
+  Prepare prepare_;
   const bool is_ordered_;
   const bool is_pipelined_;
   const bool is_attempt_;
   const bool tracks_reads_;
   const bool reads_unconfirmed_;
-  Answer answer_;
-  GatedAnswer answer_gated_;
-  Prepare prepare_;
 
   State state_ = State::kNew;
   bool holds_client_ = false;
-  // Apart from `reply`, which another core may be reading by the time of AnswerAt.
-  uint64_t reply_slot_;
   bool has_tracked_reads_ = false;
   bool has_scripts_ = false;
-  bool was_prepared_ = false;     // `prepare` was called, which counts as the start of its wait
-  uint32_t map_epoch_ = 0;        // of the map by which it was submitted to the router
+  bool was_prepared_ = false;  // `prepare` was called, which counts as the start of its wait
+  uint32_t map_epoch_ = 0;     // of the map by which it was submitted to the router
+  // Apart from `reply`, which another core may be reading by the time of AnswerAt.
+  uint64_t reply_slot_;
   Pipeline* pipeline_ = nullptr;  // null: it is in none
   std::list<std::shared_ptr<Operation>>::iterator place_;
   uint64_t number_ = 0;  // its position among all that have joined the pipeline, from 1 on

@@ -48,31 +48,32 @@ Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request>
                                   Company company) const {
   using Verdict = Admission::Verdict;
   const bool passes_script = company == Company::kScript;
-  const auto wait_for = [&](Verdict verdict) {
-    return Admission{verdict, ConnectionOf(origin, requests)};
-  };
-  bool is_behind = false;
-  if (!queue_.empty()) {
-    const WaitQueue::Front front = queue_.FrontOf(ConnectionOf(origin, requests));
-    if (front == WaitQueue::Front::kFiber && !passes_script) return wait_for(Verdict::kFiber);
-    is_behind = front == WaitQueue::Front::kOther;
-  }
+  const WaitQueue::Front front =
+      queue_.empty() ? WaitQueue::Front::kNone : queue_.FrontOf(ConnectionOf(origin, requests));
+  const bool is_behind = front == WaitQueue::Front::kOther;
   // Behind an earlier request only values are asked for, so that a pipeline loads them together.
   const bool is_next = !is_behind && !passes_script;
-  const bool heeds_runs = is_next && !(runs_.idle() && queue_.empty());
-  if (heeds_runs && runs_.MustWait(origin)) return wait_for(Verdict::kFiber);
-  // An earlier request is refused first.
-  if (!ready()) return is_behind ? wait_for(Verdict::kValues) : Admission{Verdict::kRefuse};
-  if (heeds_runs && (company == Company::kNone ? runs_.suspended() && !runs_.runs_alone()
-                                               : !runs_.MayRunBeside(origin, requests))) {
-    return wait_for(Verdict::kFiber);
+  const auto judge_turn = [&] {
+    if (front == WaitQueue::Front::kFiber && !passes_script) return Verdict::kFiber;
+    const bool heeds_runs = is_next && !(runs_.idle() && queue_.empty());
+    if (heeds_runs && runs_.MustWait(origin)) return Verdict::kFiber;
+    // An earlier request is refused first.
+    if (!ready()) return is_behind ? Verdict::kValues : Verdict::kRefuse;
+    if (heeds_runs && (company == Company::kNone ? runs_.suspended() && !runs_.runs_alone()
+                                                 : !runs_.MayRunBeside(origin, requests))) {
+      return Verdict::kFiber;
+    }
+    // Clients of this core wait in their sessions (CoreState::Overloaded); here wait those of other
+    // cores and nodes. The meta group's few writes may be what helps.
+    const bool waits_for_store = is_next && !is_meta_ && host_->StoreIsBehind();
+    return waits_for_store && MayWrite(requests) ? Verdict::kStore : Verdict::kRun;
+  };
+  // Both returns name this object, so that it is made in its place and not moved.
+  Admission admission{judge_turn()};
+  if (!admission.runs()) {
+    if (admission.waits()) admission.connection = ConnectionOf(origin, requests);
+    return admission;
   }
-  // Clients of this core wait in their sessions (CoreState::Overloaded); here wait those of other
-  // cores and nodes. The meta group's few writes may be what helps.
-  if (is_next && !is_meta_ && host_->StoreIsBehind() && MayWrite(requests)) {
-    return wait_for(Verdict::kStore);
-  }
-  Admission admission;
   if (keyspace_->has_cold()) {
     for (const Request& request : requests) values_.AddMissing(request, &admission.missing);
   }
