@@ -502,8 +502,6 @@ constexpr std::string_view kFunctionHelp[] = {
 
 constexpr std::string_view kChangeTips = "request_policy:all_shards response_policy:all_succeeded";
 
-// Unlike in Redis, MULTI can't queue what reads or changes libraries: a transaction doesn't include
-// the meta partition, which has them.
 // Code may have secrets. Its first line names the library.
 std::string_view AuditedCode(engine::Args args, size_t i, bool) {
   return args[i].substr(0, args[i].find('\n'));
@@ -514,6 +512,8 @@ std::string_view AuditedPayload(engine::Args args, size_t i, bool) {
   return i == 2 ? engine::kRedacted : args[i];
 }
 
+// Unlike in Redis, MULTI can't queue what reads or changes libraries: a transaction doesn't include
+// the meta partition, which has them.
 constexpr Row kFunctionRows[] = {
     Container("function", "7.0.0", "Manages the cluster's libraries of Lua functions",
               kFunctionHelp),

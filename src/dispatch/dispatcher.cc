@@ -221,7 +221,7 @@ bool MustWait(const Client& client, const Command& command, Args args, const Des
   const auto is_full = [&router, bytes](uint32_t partition) {
     return router.Full(partition, bytes);
   };
-  const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
+  const bool has_keys = command.runs_on_keys();
   return has_keys ? std::ranges::any_of(where.of_keys, is_full)
                   : std::ranges::any_of(client.core->engine().map().partition_ids(), is_full);
 }

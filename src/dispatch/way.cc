@@ -3,10 +3,6 @@
 namespace holdfast::engine {
 namespace {
 
-bool HasKeys(const Command& command) {
-  return command.route == Route::kKeys || command.route == Route::kMultiPartition;
-}
-
 // Only `reads: local` allows that, since the copies have no common moment at which all of them are
 // up to date.
 bool MayReadCopies(const RequestFacts& request, const NodeFacts& node) {
@@ -22,7 +18,7 @@ bool RunsAtomically(const Command& command, const NodeFacts& node) {
   if (!node.in_cluster) return true;
   if (!node.is_upgraded) return false;
   // A command that only counts or lists keys isn't worth that leaders move, or stay together.
-  return command.may_write() || HasKeys(command) || node.leads_all_alike;
+  return command.may_write() || command.runs_on_keys() || node.leads_all_alike;
 }
 
 // Nullopt: it runs on one partition after all.
@@ -36,7 +32,8 @@ std::optional<Way> WayOnSeveral(const RequestFacts& request, const NodeFacts& no
   const Command& command = *request.command;
   if (may_read_copies && MayReadCopies(request, node)) return Way::kCopies;
   if (RunsAtomically(command, node)) return Way::kMultiPartition;
-  if (!HasKeys(command)) return command.has(kOnlyAtomic) ? Way::kRefused : Way::kEachPartition;
+  if (!command.runs_on_keys())
+    return command.has(kOnlyAtomic) ? Way::kRefused : Way::kEachPartition;
   // It only might use keys that it doesn't name. Its handler refuses those of other partitions.
   if (request.key_partitions < 2) return std::nullopt;
   // ONCE has one receipt, for the whole request.
@@ -69,7 +66,8 @@ Way WayOnOne(const RequestFacts& request, const NodeFacts& node) {
 // searches, which may have to delete expired keys.
 bool IsKeyRead(const Command& command) {
   return command.has(kReadonly) && !command.may_write() && !command.has(kBlocking) &&
-         !command.searches() && (command.acl & (kAclLock | kAclScripting)) == 0 && HasKeys(command);
+         !command.searches() && (command.acl & (kAclLock | kAclScripting)) == 0 &&
+         command.runs_on_keys();
 }
 
 Way ChooseWay(const RequestFacts& request, const NodeFacts& node, std::optional<Way> failed) {

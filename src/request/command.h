@@ -320,6 +320,8 @@ struct Command {
   bool is_sharded() const { return has(kPubsub) && keys.kind != KeySpec::Kind::kNone; }
   bool selects() const { return databases == DatabaseUse::kSelects; }
   bool crosses_databases() const { return databases == DatabaseUse::kSelectedAndNamed; }
+  // Whether its keys decide where it runs.
+  bool runs_on_keys() const { return route == Route::kKeys || route == Route::kMultiPartition; }
   bool names_prefix() const { return (keys.flags & kKeyPrefix) != 0; }
   // Its first argument names a search index, whose keys it reads (IndexName in row.h).
   bool searches() const { return names_prefix() && (keys.flags & kKeyNotKey) != 0; }

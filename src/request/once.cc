@@ -50,8 +50,7 @@ std::string_view ParseOnce(Args args, OncePrefix* prefix) {
 }
 
 bool MayRunOnce(const Command& command) {
-  return command.data != nullptr &&
-         (command.route == Route::kKeys || command.route == Route::kMultiPartition);
+  return command.data != nullptr && command.runs_on_keys();
 }
 
 OnceNamer::OnceNamer(const OncePrefix& prefix, std::string_view user)

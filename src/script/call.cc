@@ -77,7 +77,7 @@ bool ScriptCalls::Permits(Args args) {
 
 bool ScriptCalls::IsHere(const Command& command, Args args) {
   if (context_.HasAllKeys() || command.route == Route::kSession) return true;
-  if (command.route != Route::kKeys && command.route != Route::kMultiPartition) return false;
+  if (!command.runs_on_keys()) return false;
   if (engine::UsesOtherKeys(command, args)) return false;
   positions_.clear();
   // When keys are missing, or not where they should be, the handler refuses the command.

@@ -66,7 +66,7 @@ std::string PeerServer::Resolve(PeerRequest* request) const {
     one.command = command;
     positions.clear();
     if (request->IsMultiPartition()) continue;
-    if (command->route != Route::kKeys && command->route != Route::kMultiPartition) continue;
+    if (!command->runs_on_keys()) continue;
     // Each partition answers for its own keys.
     if (command->searches() && UsesOtherKeys(*command, args)) continue;
     // What doesn't fit is for the handler to refuse.

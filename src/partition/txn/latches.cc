@@ -80,7 +80,7 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool in_loca
     const std::optional<TxnId> id = InTheWay(KeySlot(request.args[1]), writes);
     return id.has_value() ? std::optional(Obstacle{*id}) : std::nullopt;
   }
-  const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
+  const bool has_keys = command.runs_on_keys();
   if (!has_keys || UsesOtherKeys(command, request.args)) {
     // These close revisions, of which the transaction may have drawn one.
     if (command.names_prefix() || command.has(kClosesRevisions)) {

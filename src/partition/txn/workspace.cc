@@ -20,8 +20,7 @@ constexpr size_t kMostSharedReplyBytes = size_t{8} << 20;
 
 bool MayRunDistributed(const Command& command) {
   if (command.has(kPubsub)) return command.data != nullptr;  // PUBLISH in a transaction
-  return (command.route == Route::kKeys || command.route == Route::kMultiPartition) &&
-         !command.names_prefix() && !command.has(kDescribesKey) &&
+  return command.runs_on_keys() && !command.names_prefix() && !command.has(kDescribesKey) &&
          (!command.needs_every_partition || command.has(kAboutSession));
 }
 

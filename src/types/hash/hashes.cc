@@ -322,8 +322,7 @@ constexpr Row kHashRows[] = {
         .Elements(ElementUse::kNamed),
     Row("himport|set", HimportSet, -5, kWrite | kDenyOom | kNoscript, KeyAt(2, kKeyOw | kKeyUpdate),
         "8.10.0", "key fieldset-name value [value ...]",
-        "Makes a hash from a fieldset and its values", "O(N) for N fields")
-        .Traits(kNeedsLittle),
+        "Makes a hash from a fieldset and its values", "O(N) for N fields"),
     Row("hdel", Hdel, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "2.0.0",
         "key field [field ...]", "Takes fields out of a hash", "O(N) for N fields")
         .Elements(ElementUse::kNamed),

@@ -88,7 +88,7 @@ TEST_CASE("the rows of each trait") {
       {kSilentWhenRemoved, "sentinel|*"},
       {kNeverAtomic, "keys"},
       {kOnlyAtomic, "swapdb"},
-      {kNeedsLittle, "himport|set set"},
+      {kNeedsLittle, "set"},
       {kTakesInPlace, "xreadgroup"},
       {kClosesRevisions, "history|*"},
       {kOnlyClosesRevisions, "history|close"},
