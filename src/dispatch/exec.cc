@@ -375,7 +375,7 @@ void RunMultiPartitionExec(Client* client, const std::shared_ptr<TransactionRequ
 
 RequestFacts FactsOfExec(const Client& client, const TransactionRequest& transaction,
                          const Destination& where) {
-  RequestFacts facts = FactsOf(client, where);
+  RequestFacts facts = RequestFactsOf(client, where);
   facts.needs_no_partition = where.of_keys.empty() && !where.any_key;
   for (const QueuedCommand& one : transaction.queued) {
     if (!transaction.RunsOnPartition(one)) continue;
@@ -452,7 +452,7 @@ void RunTransaction(Client* client, const Command& exec) {
   const Once* const once = NameTransaction(*client, *transaction, &name) ? &name : nullptr;
   const uint32_t id = FirstPartition(*client->core, where);
   const Way way =
-      ChooseWay(FactsOfExec(*client, *transaction, where), FactsOf(*client->core, id, where));
+      ChooseWay(FactsOfExec(*client, *transaction, where), NodeFactsOf(*client->core, id, where));
   switch (way) {
     case Way::kSession:
       return ReplyTransaction(client, *transaction, nullptr, nullptr, {});

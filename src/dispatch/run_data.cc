@@ -99,7 +99,7 @@ struct Target {
 [[gnu::always_inline]] inline void TakeWay(Client* client, Args args, const Target& target,
                                            std::optional<Way> failed) {
   while (true) {
-    const NodeFacts node = FactsOf(*client->core, target.partition, target.where);
+    const NodeFacts node = NodeFactsOf(*client->core, target.partition, target.where);
     const Way way = ChooseWay(target.facts, node, failed);
     if (TryWay(client, way, args, target)) return;
     failed = way;
@@ -108,7 +108,7 @@ struct Target {
 
 RequestFacts FactsOfCommand(const Client& client, const Command& command, Args args,
                             const Destination& where) {
-  RequestFacts facts = FactsOf(client, where);
+  RequestFacts facts = RequestFactsOf(client, where);
   facts.command = &command;
   facts.needs_stream_ends = NeedsStreamEnds(client, command, args);
   facts.needs_own_thread = NeedsOwnThread(client, command);

@@ -41,10 +41,10 @@ void FinishWatch(Client* client, const Watching& watching) {
 // The partition, if its keys can be watched at once; null: by an operation.
 Partition* FindPartitionToWatch(const Client& client, uint32_t id) {
   const Destination where{.of_keys = {id}};
-  RequestFacts request = FactsOf(client, where);
+  RequestFacts request = RequestFactsOf(client, where);
   request.is_pinned = true;
   request.needs_own_thread = true;
-  const Way way = ChooseWay(request, FactsOf(*client.core, id, where));
+  const Way way = ChooseWay(request, NodeFactsOf(*client.core, id, where));
   if (way == Way::kRouted) return nullptr;
   return EnterPartition(client, way, id, {}, /*passes_script=*/false);
 }

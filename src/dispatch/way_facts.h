@@ -25,7 +25,7 @@ inline bool NeedsOwnThread(const Client& client, const Command& command) {
 }
 
 // The facts that the client and the destination tell. The caller adds those of the commands.
-inline RequestFacts FactsOf(const Client& client, const Destination& where) {
+inline RequestFacts RequestFactsOf(const Client& client, const Destination& where) {
   return {.key_partitions = where.of_keys.size(),
           .any_key = where.any_key,
           .has_once = client.once != nullptr,
@@ -40,8 +40,8 @@ inline RequestFacts FactsOf(const Client& client, const Destination& where) {
 void AddFactsOfSeveral(Core& core, const Destination& where, NodeFacts* node);
 
 // `partition`: the one that the request runs on, if it has only one.
-[[gnu::always_inline]] inline NodeFacts FactsOf(Core& core, uint32_t partition,
-                                                const Destination& where) {
+[[gnu::always_inline]] inline NodeFacts NodeFactsOf(Core& core, uint32_t partition,
+                                                    const Destination& where) {
   const Engine& engine = core.engine();
   const SlotMap& map = engine.map();
   const SlotMap::Row& row = map.Get(partition);

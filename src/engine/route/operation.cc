@@ -105,6 +105,7 @@ void Operation::HoldClient() {
 void Operation::AnswerAt(uint64_t slot) {
   CHECK(state_ != State::kNew && !is_answered());
   CHECK(is_pipelined_ && !holds_client_ && reply_slot_ == 0);
+  CHECK_MSG(answer_ != nullptr, "RouteHost::Reply knows only the place of the description");
   reply_slot_ = slot;
   answer_gated_ = nullptr;
 }
@@ -137,7 +138,9 @@ void Operation::JoinPipeline() {
   if (!is_ordered_) return;
   pipeline_ = &home_.PipelineOf(reply.client);
   std::list<std::shared_ptr<Operation>>& operations = pipeline_->operations;
-  // A blocking request holds its client. Forwarding::FindBlocking and the router rely on that.
+  // A blocking request holds its client. No follower's read is left to be forwarded either
+  // (MustWaitForReads), and commands of several steps hold the client themselves. FindBlocking and
+  // the router rely on that.
   CHECK(operations.empty() || !operations.back()->blocks());
   place_ = operations.insert(operations.end(), shared_from_this());
   number_ = ++pipeline_->joined;

@@ -14,6 +14,11 @@
 // - A blocking operation is the last one of its pipeline, and shares no attempt.
 // - No arguments stay borrowed after Start.
 //
+// The checks rely on two things outside this class. The node's map is replaced only under the locks
+// of all cores (Repartitions::Publish), so within a task it changes only in LockCores. And the
+// result of a series, a coordinator or a gate always comes in a later task, never from inside the
+// call that asks for it.
+//
 // Loop thread of the client's core, which is its home. Other cores only pass it on, read its
 // request during an attempt, and may drop the last reference.
 #pragma once
@@ -81,7 +86,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
                                               std::vector<std::string> replies)>;
   using Prepare = absl::AnyInvocable<void(std::shared_ptr<Operation>)>;
 
-  // All that an operation is told. The code that makes it changes none of this afterwards.
+  // All that an operation is told. The code that makes it changes none of this afterwards, except
+  // the request in `prepare`.
   struct Description {
     PeerRequest request;  // each attempt fills in what its leader has to know
     // The connection, and its place for the reply. Client 0: the node itself asks. Slot 0: there is
@@ -224,7 +230,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void UnblockAt(uint32_t id, bool with_error, Found found);
   // The partition that ends the request's wait for keys, when its time is up or the client asks.
   uint32_t PartitionOfWait() const { return is_in_key_queues_ ? timed_at_ : request.partition; }
-  // Answers when caching clients have been told of the changes in the partitions `changed`.
+  // Answers when caching clients have been told of the changes in the partitions `changed`. Until
+  // then the operation keeps the state of its attempt.
   void FinishAfterCaches(PeerReply result, std::vector<uint32_t> changed);
   // Answers with an error that says that nothing was applied, if that is true of all attempts.
   void Refuse(std::string_view why);

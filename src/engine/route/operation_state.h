@@ -10,8 +10,11 @@ enum class OperationState : uint8_t {
   kNew,  // not started
 
   // ---- Between attempts. Each attempt is chosen in kQueued.
-  kQueued,   // behind an earlier operation of its connection, paused, or about to be woken
-  kWaiting,  // for leaders, for a partition's queue, or for keys of several partitions
+  // It is behind an earlier operation of its connection, or paused. That one may take it along.
+  kQueued,
+  // It has its turn, and waits for leaders, core locks, a partition's queue, keys of several
+  // partitions, or the task that tries again. A local transaction begins in this state.
+  kWaiting,
 
   // ---- It waits for its arguments, or until earlier operations have reached their cores. Other
   // wake-ups are ignored meanwhile.
@@ -21,7 +24,7 @@ enum class OperationState : uint8_t {
   kRouted,       // in the router's lane, or at the partition to which that has sent it
   kDelegated,    // in a series at another core or node
   kCoordinated,  // a member of a distributed transaction
-  kRunning,      // it has run here, and is suspended or its reply is on its way
+  kRunning,      // at this node: it is suspended, or its reply is on its way from a partition
 
   kAnswered,
 };

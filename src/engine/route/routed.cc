@@ -22,6 +22,7 @@ void Routed::BeginAttempt(int64_t now_ms) {
 bool Routed::IsOvertaken(uint64_t place, const LastRun& last) const {
   // A blocking request has no later one. A write that may have run has its place already.
   if (blocks() || retry.may_have_run()) return false;
+  // A request without commands, such as WATCH, shows no state that a later read could contradict.
   const bool reads = !writes() && !request.commands.empty();
   return (reads ? last.any : last.write) > place;
 }

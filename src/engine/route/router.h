@@ -28,7 +28,7 @@
 // - A lane has requests on their way to a core of this node or at another node, never both.
 // - No request departs while its lane's epoch is over, or a fence is under way.
 // - The outstanding requests of a lane share one link.
-// - The router's counts are the sums of the lanes' counts.
+// - The router's counts are the sums of the lanes' counts. Only tests check this (CheckInvariants).
 //
 // Loop thread of the owning core only; no sockets and no clients in here, so that it can be tested.
 #pragma once

@@ -127,8 +127,10 @@ struct FiberRun {
   const bool began_on_one = local_txn == nullptr;  // it takes the others when it comes to them
   // Not 0: it has come to a key of another partition, and waits until then for all of them.
   int64_t wants_all_until_ns = 0;
-  bool has_left_partitions = false;  // see Repeat::kOnAllPartitions
-  bool restarts_on_all = false;      // when it is undone: see LongRuns::RestartOnAll
+  // Once it is undone it runs on all partitions. If it began on several, its operation repeats it
+  // (Repeat::kOnAllPartitions). If it began on one, LongRuns::RestartOnAll does.
+  bool repeats_on_all = false;
+  bool restarts_on_all = false;
   // Of a transaction that has given way: others have run since its conditions were looked at. What
   // it has WATCHed, as LongRuns::AsFound said when it began.
   std::vector<WatchedKey> watched;

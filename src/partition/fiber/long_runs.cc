@@ -424,7 +424,7 @@ void LongRuns::Abandon(bool answer) {
   lost.refusal = failure.empty() ? kTryAgain : failure;
   // One that takes long may never end, and would keep one leader busy after the other.
   if (!run.busy && failure.empty()) lost.repeat = Repeat::kAtNextLeader;
-  if (run.has_left_partitions) lost.repeat = Repeat::kOnAllPartitions;
+  if (run.repeats_on_all) lost.repeat = Repeat::kOnAllPartitions;
   EndFiber();
   if (!run.shares) SetBusy(false);
   const std::unique_ptr<FiberRun> ended = End();

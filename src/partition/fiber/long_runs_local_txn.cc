@@ -111,7 +111,7 @@ std::string_view LongRuns::ReachAll() {
     const bool loses_keys = std::ranges::any_of(
         run_->local_txn->partitions(), [](const Partition* p) { return !p->unlogged_.empty(); });
     host_->NoteWideScript(run_->request());
-    run_->has_left_partitions = !loses_keys && !run_->began_on_one && !run_->failed();
+    run_->repeats_on_all = !loses_keys && !run_->began_on_one && !run_->failed();
     FailTransaction(loses_keys ? kLostKeysInMemory : kNotColocated);
     EndScript(kNotColocated);
     return kNotColocated;

@@ -639,11 +639,10 @@ void Coordinator::GiveBack(Ending ending) {
 
 void Coordinator::End(PeerReply reply) {
   CHECK(!is_shared());
-  EndEach([&](size_t) {
-    return Result{.ending = commit_ms_ == 0 ? Ending::kAnswered : Ending::kCommitLost,
-                  .has_blocked = first_blocked_.has_value(),
-                  .reply = std::move(reply),
-                  .commit_ms = commit_ms_};
+  const bool has_blocked = first_blocked_.has_value();
+  EndEach([&](size_t) -> Result {
+    if (commit_ms_ == 0) return {Ending::kAnswered, has_blocked, std::move(reply)};
+    return {.ending = Ending::kCommitLost, .has_blocked = has_blocked, .commit_ms = commit_ms_};
   });
 }
 
