@@ -355,8 +355,10 @@ void Node::Tick() {
   host_->Tick();
   for (const Slot& slot : slots_) slot.partition->Tick();
   for (uint32_t p = 0; p < partitions(); ++p) {
-    // Its store may never be written again; a real node frees the log when it deletes that.
-    if (children_->IsHandedOff(p)) log_->RemoveObsolete({{p, slots_[p].stored}});
+    // A parent's store may never be written again; a real node frees the log when it deletes that.
+    // A node that was removed before the seal hands nothing off, and only hears of the children.
+    const bool is_parent = children_->IsHandedOff(p) || map().IsSealed(p);
+    if (is_parent) log_->RemoveObsolete({{p, slots_[p].stored}});
   }
   if (options_.spreads) PlaceLeaders();
   for (const auto& one : cores_) CoreAt(one->number()).Tick();
