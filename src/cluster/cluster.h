@@ -21,6 +21,7 @@
 #include "cluster/meta/meta_table.h"
 #include "cluster/meta/settings.h"
 #include "cluster/meta/view.h"
+#include "cluster/outages.h"
 #include "cluster/placement/rebalancer.h"
 #include "cluster/placement/remote_groups.h"
 #include "cluster/sentinel.h"
@@ -60,6 +61,7 @@ class Cluster final : private MetaTable {
 
   // What is known on this core. Valid until its next turn.
   const View& view(const engine::Core& core) const { return *sides_[core.number()]->view; }
+  const Outages& outages(const engine::Core& core) const { return sides_[core.number()]->outages; }
   // How long messages took to each other node and back. Any thread.
   std::vector<std::pair<raft::NodeId, Durations::Counts>> RoundTrips() const {
     return node_heartbeat_->RoundTrips();
@@ -131,7 +133,8 @@ class Cluster final : private MetaTable {
     uint64_t durable = 0;       // the last ticket that the log's disk had,
     int64_t durable_at_ms = 0;  // and when it had nothing to do, or a new one
     size_t redirects = 0;       // sent since this node was removed
-    SwitchTeller switches;
+    Outages outages;
+    SentinelEvents sentinel_events;
     ShardChannels shard_channels;
     SubscriberQueries subscriber_queries;
     RemoteGroups remote_groups;

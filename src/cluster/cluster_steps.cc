@@ -67,7 +67,8 @@ void Cluster::Tick(Side* side) {
   const bool disk_hangs = DiskHangs(side);
   rebalancer_.Tick(*side->core, disk_hangs);
   if (!seeds_.empty()) SeekPeers(side);
-  side->switches.Tick(*side->core, *side->view);
+  side->outages.Tick(*side->core, *side->view, kTickMs);
+  side->sentinel_events.Tick(*side->core, *side->view, side->outages);
   side->shard_channels.Tick(*side->core);
   side->subscriber_queries.Tick();
   lag_gauge_.Tick(*side->core, *side->view);

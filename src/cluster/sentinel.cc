@@ -1,5 +1,7 @@
 #include "cluster/sentinel.h"
 
+#include <fmt/format.h>
+
 #include <string>
 
 #include "engine/notify/pubsub.h"
@@ -27,7 +29,12 @@ const ToldNode* MasterOf(engine::Core& core, const std::vector<ToldNode>& nodes)
   return nullptr;
 }
 
-void SwitchTeller::Tick(engine::Core& core, const View& view) {
+void SentinelEvents::Tick(engine::Core& core, const View& view, const Outages& outages) {
+  TellOfMaster(core, view);
+  if (master_.has_value()) TellOfReplicas(core, view, outages);
+}
+
+void SentinelEvents::TellOfMaster(engine::Core& core, const View& view) {
   const int64_t now_ms = core.clock().MonotonicMs();
   if (master_id_ == core.engine().identity().node_id || core.Reaches(master_id_)) {
     reached_ms_ = now_ms;
@@ -45,6 +52,28 @@ void SwitchTeller::Tick(engine::Core& core, const View& view) {
     return core.config().sentinel_master_name + ' ' + AddressFor(client, old) + ' ' +
            AddressFor(client, *record);
   });
+}
+
+void SentinelEvents::TellOfReplicas(engine::Core& core, const View& view, const Outages& outages) {
+  for (const auto& [id, record] : view.nodes) {
+    const bool is_replica = id != master_id_ && !IsDistant(core, view, id);
+    const bool is_down = is_replica && outages.HasFailed(core, id);
+    if (is_down == down_.contains(id)) continue;
+    if (is_down) {
+      down_.insert(id);
+    } else {
+      down_.erase(id);
+    }
+    // A node that is removed hasn't returned.
+    if (record.state == NodeState::kRemoved) continue;
+    const auto describe = [this, &core, &replica = record](const engine::Client& client) {
+      const ToldNode node = TellAddress(replica, client.encrypted);
+      return fmt::format("slave {}:{} {} @ {} {}", node.host, node.port,
+                         AddressFor(client, replica), core.config().sentinel_master_name,
+                         AddressFor(client, *master_));
+    };
+    core.pubsub().Tell(is_down ? "+sdown" : "-sdown", describe);
+  }
 }
 
 }  // namespace holdfast::cluster

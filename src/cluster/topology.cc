@@ -77,6 +77,10 @@ ToldNode TellAddress(const NodeRecord& record, bool encrypted) {
   return node;
 }
 
+bool IsDistant(const engine::Core& core, const View& view, raft::NodeId node) {
+  return view.plans.IsStandby(node) && !view.plans.IsStandby(core.engine().identity().node_id);
+}
+
 std::vector<ToldNode> TellNodes(const Cluster* cluster, const engine::Client& client) {
   engine::Core& core = *client.core;
   const engine::Engine& engine = core.engine();
@@ -91,9 +95,9 @@ std::vector<ToldNode> TellNodes(const Cluster* cluster, const engine::Client& cl
     node.id = id;
     node.myself = id == engine.identity().node_id;
     node.connected = CanReach(core, id);
+    node.has_failed = cluster->outages(core).HasFailed(core, id);
     node.led = LedBy(engine, id);
-    node.is_distant = node.led.empty() && view.plans.IsStandby(id) &&
-                      !view.plans.IsStandby(engine.identity().node_id);
+    node.is_distant = node.led.empty() && IsDistant(core, view, id);
     nodes.push_back(std::move(node));
   }
   return nodes;

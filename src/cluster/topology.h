@@ -34,6 +34,7 @@ struct ToldNode {
   std::string etcd_url;        // empty: it has no etcd-port
   bool myself = false;         // the node that is asked
   bool connected = false;      // which can reach this one
+  bool has_failed = false;     // it hasn't been connected for a while (cluster/outages.h)
   std::vector<SlotRange> led;  // slots of the partitions that it leads, as far as is known
   // A standby, as seen from outside of the standby zones: no replica for that node's clients.
   bool is_distant = false;
@@ -45,6 +46,9 @@ struct ToldNode {
 // Where clients reach the node of this record. The host of its cluster address, when it has only
 // told that it listens on every address.
 ToldNode TellAddress(const NodeRecord& record, bool encrypted);
+
+// Whether the node is a standby, and the core's own node is none.
+bool IsDistant(const engine::Core& core, const View& view, raft::NodeId node);
 
 // All nodes that weren't removed, by id. `cluster`: null when the node is alone.
 std::vector<ToldNode> TellNodes(const Cluster* cluster, const engine::Client& client);

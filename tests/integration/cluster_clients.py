@@ -183,6 +183,80 @@ def while_there_is_no_leader_clients_are_sent_to_a_node_that_lives():
         assert c.error("SENTINEL", "CKQUORUM", NAME).startswith("NOQUORUM 1 usable Sentinels. Not enough")
 
 
+def flags_of(c: Client, node: str) -> str | None:
+    """As CLUSTER NODES lists them. None: the node is left out."""
+    lines = [line.split() for line in c("CLUSTER", "NODES").decode().splitlines()]
+    return next((words[2] for words in lines if words[0] == node), None)
+
+
+def lettuces(server: Server) -> list[Client]:
+    """Connections as today's Lettuce makes them, also under Spring, and as one without a library's name does."""
+    greetings = [("SETINFO", "LIB-NAME", "Lettuce"), ("SETINFO", "LIB-NAME", "Lettuce(spring-data-redis_v4)"), ("SETNAME", "lettuce#ClusterTopologyRefresh")]
+    clients = [server.client() for _ in greetings]
+    for c, greeting in zip(clients, greetings):
+        equal(c("CLIENT", *greeting), "OK")
+    return clients
+
+
+@test
+def a_dead_node_has_failed_until_it_returns():
+    nodes = cluster(cores=2)
+    dead = leader_of(nodes)
+    dead_id = node_id(dead)
+    left = others(nodes, dead)
+    dead.kill()
+    new = leader_of(left)
+    for each in left:
+        c = each.client()
+        wait_for("it has failed", lambda c=c: flags_of(c, dead_id) == "slave,fail?,fail")
+        for lettuce in lettuces(each):
+            wait_for("Lettuce isn't shown it", lambda lettuce=lettuce: flags_of(lettuce, dead_id) is None)
+            equal(len(lettuce("CLUSTER", "NODES").splitlines()), 2)
+    with new.client() as c:
+        wait_for("so it has as a replica", lambda: b" slave,fail?,fail " in b"".join(c("CLUSTER", "REPLICAS", node_id(new))))
+    dead.start()
+    for c in (new.client(), *lettuces(new)):
+        wait_for("it is sound again", lambda c=c: flags_of(c, dead_id) in ("slave", "master"))
+
+
+@test
+def a_node_that_is_missed_briefly_has_not_failed():
+    nodes = cluster(cluster_election_timeout=5000)
+    leader = leader_of(nodes)
+    follower = others(nodes, leader)[0]
+    follower_id = node_id(follower)
+    with leader.client() as c:
+        follower.kill()
+        equal(wait_for("it is missed", lambda: (flags := flags_of(c, follower_id)) != "slave" and flags), "slave,fail?")
+
+
+@test
+def a_node_without_a_majority_gives_up_no_other_node():
+    nodes = cluster()
+    ids = [node_id(each) for each in nodes]
+    with nodes[0].client() as c:
+        nodes[1].kill()
+        wait_for("the first has failed", lambda: flags_of(c, ids[1]) == "slave,fail?,fail")
+        nodes[2].kill()
+        for asker in (c, *lettuces(nodes[0])):
+            wait_for("both are only suspected", lambda asker=asker: [flags_of(asker, one) for one in ids[1:]] == ["slave,fail?"] * 2)
+
+
+@test
+def subscribers_are_told_of_a_replica_that_fails_and_returns():
+    nodes = cluster()
+    leader = leader_of(nodes)
+    replica = others(nodes, leader)[0]
+    text = f"slave 127.0.0.1:{replica.port} 127.0.0.1 {replica.port} @ {NAME} 127.0.0.1 ".encode()
+    with leader.client() as listener:
+        listener("PSUBSCRIBE", "[-+]sdown")
+        for change, channel in ((replica.kill, b"+sdown"), (replica.start, b"-sdown")):
+            change()
+            *_, heard_on, message = listener.read()
+            equal((heard_on, message[: len(text)]), (channel, text))
+            assert int(message[len(text) :]) in [each.port for each in others(nodes, replica)], message
+
+
 @test
 def subscribers_of_every_node_are_told_of_a_new_leader():
     nodes = cluster()

@@ -33,6 +33,12 @@ bool HidesCluster(engine::SessionContext& ctx) {
   return false;
 }
 
+// Lettuce, whatever the node's flags. Versions that send no library's name still name the
+// connection by which they ask.
+bool WaitsForListedNodes(const engine::Client& client) {
+  return client.lib_name.starts_with("Lettuce") || client.name == "lettuce#ClusterTopologyRefresh";
+}
+
 // StackExchange.Redis, when it is given a serviceName. Its ordinary connections ask for SENTINEL
 // MASTERS as well, but say who they are before.
 bool TakesForSentinel(const engine::Client& client) {

@@ -10,6 +10,8 @@ namespace holdfast::commands {
 // Whether CLUSTER SLOTS, SHARDS or NODES, which the client asks, would make it take this server for
 // a Redis Cluster although the program means a single one. The error is replied then.
 bool HidesCluster(engine::SessionContext& ctx);
+// Whether the client keeps its requests for a dead node as long as CLUSTER NODES lists that node.
+bool WaitsForListedNodes(const engine::Client& client);
 // Whether the client looks for a Sentinel here and believes only INFO.
 bool TakesForSentinel(const engine::Client& client);
 

@@ -177,7 +177,20 @@ void ClusterShards(SessionContext& ctx) {
       });
 }
 
-// One line of CLUSTER NODES, as Redis writes it.
+// The nodes of CLUSTER NODES and REPLICAS. A node that is cut off gives up none of the others.
+std::vector<ToldNode> ListedNodes(SessionContext& ctx) {
+  std::vector<ToldNode> nodes = NodesFor(ctx);
+  if (IsCutOff(nodes)) {
+    for (ToldNode& node : nodes) node.has_failed = false;
+  } else if (WaitsForListedNodes(ctx.client)) {
+    // At once: the client asks right after the loss, and then not for a long time.
+    std::erase_if(nodes, [](const ToldNode& node) { return !node.connected; });
+  }
+  return nodes;
+}
+
+// One line of CLUSTER NODES, as Redis writes it. But "fail?" stays beside "fail", since operators'
+// scripts look for it.
 std::string NodeLine(const ToldNode& node, const std::vector<Shard>& shards) {
   const auto own = std::ranges::find(shards, &node, &Shard::master);
   const bool master = own != shards.end() || shards.empty();
@@ -186,6 +199,7 @@ std::string NodeLine(const ToldNode& node, const std::vector<Shard>& shards) {
   if (node.myself) line += "myself,";
   line += master ? "master" : "slave";
   if (!node.connected) line += ",fail?";
+  if (node.has_failed) line += ",fail";
   if (node.state == NodeState::kJoining) line += ",handshake";
   if (node.state == NodeState::kLeaving) line += ",noaddr";
   line += ' ' + (master ? "-" : FormatId(shards.front().master->id)) + " 0 0 0 ";
@@ -200,7 +214,7 @@ std::string NodeLine(const ToldNode& node, const std::vector<Shard>& shards) {
 
 void ClusterNodes(SessionContext& ctx) {
   if (!MayTellNodes(ctx, /*by_slots=*/false)) return;
-  const std::vector<ToldNode> nodes = NodesFor(ctx);
+  const std::vector<ToldNode> nodes = ListedNodes(ctx);
   const std::vector<Shard> shards = cluster::ShardsOf(ctx.core, nodes);
   std::string text;
   for (const ToldNode& node : nodes) text += NodeLine(node, shards) + '\n';
@@ -211,7 +225,7 @@ void ClusterNodes(SessionContext& ctx) {
 void ClusterReplicas(SessionContext& ctx) {
   raft::NodeId wanted;
   if (!cluster::ParseId(ctx.args[2], &wanted)) return ctx.Error(kBadId);
-  const std::vector<ToldNode> nodes = NodesFor(ctx);
+  const std::vector<ToldNode> nodes = ListedNodes(ctx);
   const auto found = std::ranges::find(nodes, wanted, &ToldNode::id);
   if (found == nodes.end()) return ctx.Error(std::string(kUnknownNode) + FormatId(wanted));
   const std::vector<Shard> shards = cluster::ShardsOf(ctx.core, nodes);

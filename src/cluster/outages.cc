@@ -1,0 +1,24 @@
+#include "cluster/outages.h"
+
+#include "engine/engine.h"
+
+namespace holdfast::cluster {
+
+void Outages::Tick(const engine::Core& core, const View& view, int64_t tick_ms) {
+  for (const auto& [id, record] : view.nodes) {
+    const bool is_other = id != core.engine().identity().node_id;
+    if (is_other && record.state != NodeState::kRemoved && !core.Reaches(id)) {
+      missing_ms_[id] += tick_ms;
+    } else {
+      missing_ms_.erase(id);
+    }
+  }
+}
+
+bool Outages::HasFailed(const engine::Core& core, raft::NodeId node) const {
+  const auto missing = missing_ms_.find(node);
+  if (missing == missing_ms_.end() || core.Reaches(node)) return false;
+  return missing->second >= core.config().election_timeout_ms;
+}
+
+}  // namespace holdfast::cluster
