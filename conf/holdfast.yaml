@@ -295,6 +295,10 @@ client-announce: ""
 # there. (CONFIG SET)
 sentinel-master-name: mymaster
 
+# Whether ROLE says slave at the nodes that SENTINEL names as replicas. Predis needs that to read
+# through Sentinel. These nodes accept writes all the same. (CONFIG SET, for the whole cluster)
+sentinel-roles: no
+
 # Whether clients for Redis Cluster are told of one master for all slots, even if several nodes
 # lead. Those that ask every master then get each key and each key event once, but their requests
 # take one more hop. (CONFIG SET, for the whole cluster)

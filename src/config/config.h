@@ -165,6 +165,7 @@ struct Config {
   std::string cluster_announce;  // where other nodes reach this one; empty: bind and cluster-port
   std::string client_announce;   // where clients reach this one; empty: bind and port
   std::string sentinel_master_name;
+  bool sentinel_roles = false;
   bool cluster_one_master = false;
   std::vector<std::string> cluster_nodes;  // cluster addresses of all nodes
   bool bootstrap = false;

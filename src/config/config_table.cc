@@ -384,6 +384,11 @@ constexpr Option kOptions[] = {
      .meaning = "The name under which SENTINEL knows the leader. Clients with a Sentinel "
                 "configuration have it there.",
      .flags = kRuntime, .field = SpecialField{SetSentinelMasterName, GetSentinelMasterName}},
+    {.section = kCluster, .name = "sentinel-roles", .type = OptionType::kBool,
+     .default_value = "no",
+     .meaning = "Whether ROLE says slave at the nodes that SENTINEL names as replicas. Predis needs "
+                "that to read through Sentinel. These nodes accept writes all the same.",
+     .flags = kRuntime | kShared, .field = &Config::sentinel_roles},
     {.section = kCluster, .name = "cluster-one-master", .type = OptionType::kBool,
      .default_value = "no",
      .meaning = "Whether clients for Redis Cluster are told of one master for all slots, even if "

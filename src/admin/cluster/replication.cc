@@ -15,6 +15,8 @@
 #include "base/check.h"
 #include "base/numbers.h"
 #include "cluster/cluster.h"
+#include "cluster/sentinel.h"
+#include "cluster/topology.h"
 #include "dispatch/partition_askers.h"
 #include "dispatch/removed_node.h"
 #include "partition/partition.h"
@@ -384,14 +386,36 @@ void ReplyFollows(const data::SourceRecord& source, resp::Writer& reply) {
   reply.Integer(static_cast<int64_t>(source.offset));
 }
 
-// The same as INFO replication shows.
+// The master that ROLE names with sentinel-roles, if that is another node. The option is needed
+// because Predis, which insists on "slave", asks exactly as the programs that insist on "master".
+std::optional<cluster::ToldNode> MasterForRole(SessionContext& ctx) {
+  if (!ctx.core.config().sentinel_roles) return std::nullopt;
+  const std::vector<cluster::ToldNode> nodes =
+      cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
+  const cluster::ToldNode* const master = cluster::MasterOf(ctx.core, nodes);
+  if (master == nullptr || master->myself) return std::nullopt;
+  return *master;
+}
+
+void ReplyReplicaOf(const cluster::ToldNode& master, uint64_t entries, resp::Writer& reply) {
+  reply.Array(5);
+  reply.Bulk("slave");
+  reply.Bulk(master.host);
+  reply.Integer(master.port);
+  reply.Bulk("connected");
+  reply.Integer(static_cast<int64_t>(entries));
+}
+
+// The same as INFO replication shows, unless sentinel-roles is set.
 void Role(SessionContext& ctx) {
   if (ctx.core.redirect_after_removal) return ctx.Error(engine::kNodeRemoved);
+  const std::optional<cluster::ToldNode> master = MasterForRole(ctx);
   GatherReply<CoreReport>(
       ctx, [](Core& core) { return ReadCore(core, false); },
-      [&home = ctx.core](std::vector<CoreReport>& cores, resp::Writer& reply) {
+      [&home = ctx.core, master](std::vector<CoreReport>& cores, resp::Writer& reply) {
         const CoreReport report = MergeReports(cores);
         if (report.source.has_value()) return ReplyFollows(*report.source, reply);
+        if (master.has_value()) return ReplyReplicaOf(*master, CommittedEntries(report), reply);
         const std::vector<ReplicaReport> replicas = NamedReplicas(home, report);
         reply.Array(3);
         reply.Bulk("master");
