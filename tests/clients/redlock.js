@@ -88,6 +88,21 @@ async function quorum() {
   clients.forEach((client) => client.disconnect());
 }
 
+// Nodes share their keys, so they are no quorum. The manual's way is one client that finds them.
+async function nodes(redis, other) {
+  const third = connect(); // redlock 5 never ends a tied vote
+  await fails(locker([redis, other, third]).acquire(['everywhere'], LEASE_MS), refused);
+  third.disconnect();
+  // Its user may not ask Sentinels, and with TLS they need options of their own.
+  if (withAcl || process.env.CLIENTS_TLS) return;
+  const sentinels = [port, otherPort].map((each) => ({ host: '127.0.0.1', port: Number(each) }));
+  const client = new Redis({ sentinels, name: 'mymaster' });
+  const lock = await locker([client]).acquire(['once'], LEASE_MS);
+  equal(await other.get('once'), lock.value);
+  await release(lock);
+  client.disconnect();
+}
+
 async function using(redis, other) {
   // Extended again and again while the routine runs.
   const lease = 10000;
@@ -194,6 +209,7 @@ async function main() {
   await refusals(redis);
   await single(redis, other);
   await quorum();
+  if (otherPort) await nodes(redis, other);
   if (is5) await using(redis, other);
   await contention(redis, otherPort ? killLeader : null);
   if (!otherPort) await overRestart(redis, other);
