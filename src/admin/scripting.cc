@@ -1,6 +1,11 @@
 // EVAL, EVALSHA, their read-only forms and SCRIPT; the work is done in src/script.
+#include <functional>
+#include <memory>
+#include <string>
 #include <string_view>
+#include <utility>
 
+#include "admin/deferred.h"
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "base/numbers.h"
@@ -107,6 +112,19 @@ void ScriptExists(SessionContext& ctx) {
   }
 }
 
+// Replies when the other nodes' caches have the change, so that the client may go on at any node.
+void ReplyWhenShared(SessionContext& ctx, std::function<void(resp::Writer&)> write) {
+  script::Sharing* const sharing = ScriptingOf(ctx.core).sharing();
+  if (sharing == nullptr || ctx.is_ahead) return write(ctx.reply);
+  auto finish = [deferred = Deferred::Make(ctx), write = std::move(write)] {
+    deferred->Finish(write);
+  };
+  engine::Core& first = ctx.core.engine().core(0);
+  ctx.core.Post(0, [sharing, &first, home = ctx.core.number(), finish] {
+    sharing->Await([&first, home, finish] { first.Post(home, finish); });
+  });
+}
+
 void ScriptFlush(SessionContext& ctx) {
   const bool known =
       ctx.args.size() == 2 || (ctx.args.size() == 3 && (EqualsIgnoreCase(ctx.args[2], "sync") ||
@@ -116,16 +134,13 @@ void ScriptFlush(SessionContext& ctx) {
     return;
   }
   ScriptingOf(ctx.core).Flush();
-  ctx.reply.Ok();
+  ReplyWhenShared(ctx, [](resp::Writer& reply) { reply.Ok(); });
 }
 
 void ScriptLoad(SessionContext& ctx) {
   const Result<std::string> sha = ScriptingOf(ctx.core).Load(ctx.core, ctx.args[2]);
-  if (sha.ok()) {
-    ctx.reply.Bulk(sha.value());
-  } else {
-    ctx.Error(sha.status().message());
-  }
+  if (!sha.ok()) return ctx.Error(sha.status().message());
+  ReplyWhenShared(ctx, [name = sha.value()](resp::Writer& reply) { reply.Bulk(name); });
 }
 
 constexpr uint32_t kEvalFlags =
@@ -140,11 +155,11 @@ constexpr std::string_view kScriptHelp[] = {
     "EXISTS <sha1> [<sha1> ...]",
     "    Say for each SHA-1 whether this node has its script.",
     "FLUSH [ASYNC|SYNC]",
-    "    Empty this node's cache of scripts. ASYNC and SYNC make no difference.",
+    "    Empty the cache of scripts at all nodes. ASYNC and SYNC make no difference.",
     "KILL",
     "    Stop a running script that hasn't written yet.",
     "LOAD <script>",
-    "    Compile and cache a script for EVALSHA, and return its SHA-1.",
+    "    Compile a script, cache it at all nodes for EVALSHA, and return its SHA-1.",
 };
 
 constexpr Row kScriptingRows[] = {
@@ -183,7 +198,7 @@ constexpr Row kScriptingRows[] = {
         "Says for each SHA-1 whether this node has its script", "O(N) for N scripts")
         .Tips("request_policy:all_shards response_policy:agg_logical_and"),
     Row("script|flush", ScriptFlush, -2, kNoscript | kAudited, "2.6.0", "[ASYNC | SYNC]",
-        "Empties this node's cache of scripts", "O(N) for N scripts")
+        "Empties the cache of scripts at all nodes", "O(N) for N scripts")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     Row("script|load", ScriptLoad, 3, kNoscript | kStale | kRunsAhead, "2.6.0", "script",
         "Compiles and caches a script, and returns its SHA-1", "O(N) for N bytes")

@@ -96,6 +96,8 @@ inline constexpr uint16_t kProtocolWithConfirmedViews = 6;
 inline constexpr uint16_t kProtocolWithCutDeputy = 7;
 // A recovery may be a rehearsal (cluster/meta/view.h).
 inline constexpr uint16_t kProtocolWithRehearsals = 7;
+// Nodes pass scripts on to each other (script/sharing.h).
+inline constexpr uint16_t kProtocolWithSharedScripts = 7;
 // EXEC may send PUBLISH to a partition (dispatch/exec.cc).
 inline constexpr uint16_t kProtocolWithOrderedMessages = 7;
 // Requests count their sender's losses, and nodes exchange notices (request/peer_request.h).

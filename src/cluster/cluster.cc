@@ -361,6 +361,7 @@ void Cluster::OnUp(Side* side, transport::PeerLink& link) {
   if (side->core->number() == 0) {
     TellLiveness(*side);  // the other cores go by this one's links
     settings_->OnUp(link);
+    script_events.on_link_up();
   }
   if (peer.cluster_id == 0) return;
   if (const NodeRecord* record = side->view->Find(peer.node_id); record != nullptr) {
@@ -398,6 +399,7 @@ void Cluster::OnItem(Side* side, transport::PeerLink& link, transport::ItemKind 
   if ((kind == kAskPositions || kind == kPositions) && side->core->number() == 0) {
     status = cut_deputy_.OnItem(link, kind, bytes);
   }
+  if (kind == kScripts && side->core->number() == 0) status = script_events.on_item(link, bytes);
   if (kind == kSettings && side->core->number() == 0) settings_->OnItem(link, bytes);
   if (!status.ok()) link.Close(status);
 }

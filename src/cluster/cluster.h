@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -46,6 +47,14 @@ class Cluster final : private MetaTable {
   ~Cluster() override;
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
+
+  // For the sharing of scripts, which is in a higher layer. Set before the cores run; called on
+  // core 0.
+  struct ScriptEvents {
+    std::function<void()> on_link_up;
+    std::function<Status(transport::PeerLink&, std::string_view)> on_item;
+  };
+  ScriptEvents script_events;
 
   // Lets other nodes in. Core 0.
   void Listen(net::Socket socket);

@@ -216,6 +216,7 @@ void RunAhead(Client* client, const QueuedCommand& queued) {
   resp::Writer writer(&reply, client->protocol);
   SessionContext context(client, *queued.command, queued.args.args(), &writer);
   context.in_transaction = true;
+  context.is_ahead = true;
   queued.command->session(context);
 }
 

@@ -60,6 +60,8 @@ class SessionContext {
 
   // ---- Inside EXEC.
   bool in_transaction = false;
+  // The command runs ahead of its turn, and again later. This reply is dropped, so don't defer it.
+  bool is_ahead = false;
   // PUBLISH waits for this gate, which opens when the transaction is committed. Null: there is
   // nothing to wait for.
   const TransactionGate* behind = nullptr;

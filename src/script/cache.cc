@@ -61,15 +61,33 @@ bool ScriptCache::DropOne(std::deque<Waiting>* queue, const Script* keep) {
   return false;
 }
 
-void ScriptCache::Flush() {
+void ScriptCache::FlushUpTo(uint64_t stamp) {
   const std::lock_guard lock(mutex_);
-  for (const auto& [sha, script] : by_sha_) script->dropped.store(true, std::memory_order_relaxed);
-  evaluated_.clear();
-  loaded_.clear();
-  by_sha_.clear();
-  held_bytes_ = 0;
+  for (const auto& [sha, script] : by_sha_) {
+    if (script->stamp.load(std::memory_order_relaxed) > stamp) continue;
+    script->dropped.store(true, std::memory_order_relaxed);
+    held_bytes_ -= script->MemoryBytes();
+  }
+  const auto is_dropped = [](const Waiting& waiting) {
+    return waiting.script->dropped.load(std::memory_order_relaxed);
+  };
+  std::erase_if(evaluated_, is_dropped);
+  std::erase_if(loaded_, is_dropped);
+  absl::erase_if(by_sha_, [](const auto& known) {
+    return known.second->dropped.load(std::memory_order_relaxed);
+  });
   generation_.fetch_add(1, std::memory_order_release);
   Count();
+}
+
+std::vector<std::shared_ptr<Script>> ScriptCache::All() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::shared_ptr<Script>> all;
+  all.reserve(by_sha_.size());
+  for (const std::deque<Waiting>* queue : {&evaluated_, &loaded_}) {
+    for (const Waiting& waiting : *queue) all.push_back(by_sha_.at(waiting.script->sha));
+  }
+  return all;
 }
 
 void ScriptCache::Count() {

@@ -1,10 +1,10 @@
 // The scripts that this node knows by their SHA-1, from SCRIPT LOAD and EVAL.
 //
-// It is a cache of the node, not part of the replicated state: a client that gets NOSCRIPT loads
-// the script again, as with Redis after a failover. It is bounded. Scripts that only EVAL has
-// brought are forgotten first, beginning with the one that was used longest ago. Redis 7.0 forgets
-// none before SCRIPT FLUSH, so those of SCRIPT LOAD are forgotten only when they alone are more
-// than fit.
+// It is a cache, not part of the replicated state: a client that gets NOSCRIPT loads the script
+// again. Nodes fill each other's caches (script/sharing.h). It is bounded. Scripts that only EVAL
+// has brought are forgotten first, beginning with the one that was used longest ago. Redis 7.0
+// forgets none before SCRIPT FLUSH, so those of SCRIPT LOAD are forgotten only when they alone are
+// more than fit.
 //
 // Each core keeps the scripts that it has compiled, as far as its memory allows (script/machine.h).
 // When generation() has changed, it drops those whose `dropped` is set.
@@ -21,6 +21,7 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "script/shebang.h"
 
@@ -36,6 +37,7 @@ struct Script {
   std::atomic<int64_t> used_ms{0};  // monotonic; when it ran or was loaded last
   std::atomic<bool> loaded{false};  // by SCRIPT LOAD
   std::atomic<bool> dropped{false};
+  std::atomic<uint64_t> stamp{0};  // see script/sharing.h; 0 at a node that is alone
 
   size_t MemoryBytes() const { return sizeof(Script) + sha.size() + body.size() + 64; }
 };
@@ -48,7 +50,11 @@ class ScriptCache {
   // taken; this one stays in any case.
   std::shared_ptr<Script> Add(std::string_view sha, std::string_view body, const Shebang& shebang,
                               int64_t now_ms, uint64_t max_bytes);
-  void Flush();
+  void Flush() { FlushUpTo(UINT64_MAX); }
+  // Drops the scripts whose stamps are no higher.
+  void FlushUpTo(uint64_t stamp);
+  // Roughly in the order in which they would be dropped.
+  std::vector<std::shared_ptr<Script>> All() const;
 
   // Changes whenever a script is dropped.
   uint64_t generation() const { return generation_.load(std::memory_order_acquire); }

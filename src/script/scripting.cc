@@ -65,6 +65,7 @@ Scripting::Scripting(engine::Engine* engine)
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     sides_[i].self = std::make_unique<engine::InternalClient>(&engine->core(i));
   }
+  if (engine->in_cluster()) sharing_ = std::make_unique<Sharing>(&engine->core(0), &cache_);
   libraries_.Follow(engine->meta());
   running_ = true;
 }
@@ -106,12 +107,14 @@ void Scripting::CountBytes(CoreSide* side) {
 }
 
 std::string Scripting::Prepare(const engine::CoreState& core, Machine* machine,
-                               std::string_view body, std::shared_ptr<Script>* script) {
+                               std::string_view body, bool is_load,
+                               std::shared_ptr<Script>* script) {
   const std::string sha = Sha1Hex(body);
   const int64_t now_ms = core.clock().MonotonicMs();
   *script = machine->Find(sha);
   if (*script == nullptr) *script = cache_.Find(sha);
-  if (*script == nullptr) {
+  const bool is_new = *script == nullptr;
+  if (is_new) {
     Shebang shebang;
     std::string wrong = ParseShebang(body, &shebang);
     if (!wrong.empty()) return "ERR " + wrong;
@@ -120,6 +123,9 @@ std::string Scripting::Prepare(const engine::CoreState& core, Machine* machine,
     *script = cache_.Add(sha, body, shebang, now_ms, core.config().script_cache_bytes);
   }
   (*script)->used_ms.store(now_ms, std::memory_order_relaxed);
+  if (is_load) (*script)->loaded.store(true, std::memory_order_relaxed);
+  // Each SCRIPT LOAD is passed on, since another node may have dropped the script.
+  if (sharing_ != nullptr && (is_new || is_load)) sharing_->Give(*script);
   const std::string wrong = machine->Compile(*script);
   return wrong.empty() ? "" : "ERR Error compiling script (new function): " + wrong;
 }
@@ -143,8 +149,9 @@ void Scripting::Run(engine::ExecContext& ctx, bool by_sha, bool read_only) {
   const engine::CoreState& core = *ctx.partition().host()->core();
   Machine* machine = FreeMachine(core);
   std::shared_ptr<Script> script;
-  const std::string error = by_sha ? PrepareSha(core, machine, ctx.args[1], &script)
-                                   : Prepare(core, machine, ctx.args[1], &script);
+  const std::string error = by_sha
+                                ? PrepareSha(core, machine, ctx.args[1], &script)
+                                : Prepare(core, machine, ctx.args[1], /*is_load=*/false, &script);
   if (!error.empty()) {
     ctx.Error(error);
     return;
@@ -331,16 +338,15 @@ void Scripting::OnLibrariesChanged() {
 
 Result<std::string> Scripting::Load(engine::Core& core, std::string_view body) {
   std::shared_ptr<Script> script;
-  std::string error = Prepare(core, FreeMachine(core), body, &script);
+  std::string error = Prepare(core, FreeMachine(core), body, /*is_load=*/true, &script);
   if (!error.empty()) return Status::InvalidArgument(std::move(error));
-  script->loaded.store(true, std::memory_order_relaxed);
   return script->sha;
 }
 
 // Only remembers the script. If it doesn't compile, the leader replies the error.
 std::string_view Scripting::ForwardBody(engine::Core& core, std::string_view body) {
   std::shared_ptr<Script> script;
-  (void)Prepare(core, FreeMachine(core), body, &script);
+  (void)Prepare(core, FreeMachine(core), body, /*is_load=*/false, &script);
   return {};
 }
 

@@ -5,11 +5,11 @@
 // commands that it calls are parts of that command. So all their effects are in one entry of the
 // log, and its reply waits for everything that the script has seen or done.
 //
-// EVALSHA and nodes. The cache belongs to the node that the client is connected to. A script that
-// the client has loaded there must run whichever node leads the keys. So an EVALSHA that leaves its
-// client's core becomes an EVAL with the script's text (ForwardSha). If this node doesn't know the
-// script, it answers NOSCRIPT itself, whatever the leader may know. An EVAL that is forwarded is
-// remembered here, too (ForwardBody).
+// EVALSHA and nodes. Each node has a cache, and passes new scripts on to the others (sharing.h).
+// The leader of the keys may lack a script all the same: its cache has its own bound. So an EVALSHA
+// that leaves its client's core becomes an EVAL with the script's text (ForwardSha). If this node
+// doesn't know the script, it answers NOSCRIPT itself, whatever the leader may know. An EVAL that
+// is forwarded is remembered here, too (ForwardBody).
 //
 // Functions are not a cache but data: see libraries.h.
 #pragma once
@@ -26,6 +26,7 @@
 #include "request/command.h"
 #include "script/cache.h"
 #include "script/libraries.h"
+#include "script/sharing.h"
 
 namespace holdfast::engine {
 class Core;
@@ -78,7 +79,9 @@ class Scripting {
   bool Exists(std::string_view sha) const;
   // False when the script is known and declares that it doesn't write.
   bool ShaMayWrite(std::string_view sha) const;
-  void Flush() { cache_.Flush(); }
+  void Flush() { sharing_ != nullptr ? sharing_->Flush() : cache_.Flush(); }
+  // Null when the node is alone.
+  Sharing* sharing() { return sharing_.get(); }
   const ScriptCache& cache() const { return cache_; }
   const Libraries& libraries() const { return libraries_; }
   Libraries& libraries() { return libraries_; }
@@ -114,9 +117,9 @@ class Scripting {
   void OnLibrariesChanged();
   void CountBytes(CoreSide* side);
   // Finds or adds the script and compiles it on the core. Returns the error reply, or an empty
-  // text.
+  // text. `is_load`: for SCRIPT LOAD.
   std::string Prepare(const engine::CoreState& core, Machine* machine, std::string_view body,
-                      std::shared_ptr<Script>* script);
+                      bool is_load, std::shared_ptr<Script>* script);
   std::string PrepareSha(const engine::CoreState& core, Machine* machine, std::string_view sha,
                          std::shared_ptr<Script>* script);
 
@@ -124,6 +127,7 @@ class Scripting {
   bool running_ = false;  // cores may run, and are told of changes
   Libraries libraries_;
   ScriptCache cache_;
+  std::unique_ptr<Sharing> sharing_;
   std::vector<CoreSide> sides_;  // by core
   std::atomic<uint64_t> lua_bytes_{0};
 };

@@ -48,6 +48,12 @@ constexpr int64_t kMostTimeouts = 3;
 // Whoever has systemd start the nodes one after the other would wait for ever for the first one.
 void TellThatOthersAreMissing() { TellServiceManager("READY=1\nSTATUS=Waits for other nodes"); }
 
+cluster::Cluster::ScriptEvents ScriptEventsOf(script::Sharing* sharing) {
+  return {.on_link_up = [sharing] { sharing->OnLinkUp(); },
+          .on_item = [sharing](transport::PeerLink& link,
+                               std::string_view bytes) { return sharing->OnItem(link, bytes); }};
+}
+
 // Redis would load these. A new node that is started with them is probably meant to have the data.
 void TellOfRedisFiles(const engine::Config& config) {
   const std::string address = config.HasClientPort()
@@ -183,6 +189,7 @@ void Server::TellOfHiddenKeys() {
 
 void Server::MakeServices(cluster::UserMap own_users) {
   if (cluster_ != nullptr) {
+    cluster_->script_events = ScriptEventsOf(scripting_->sharing());
     BeforeFatalExit([this] {
       if (PrepareRestart()) LogWarning("{}", Restart(arguments_).message());
     });
@@ -412,8 +419,11 @@ Status Server::AwaitFounders() {
   timer.Start(0, kAwaitTickMs, [&] {
     bool waits = false;
     OnEveryCore([&](engine::Core& core, CoreSide&) {
-      waits |= core.number() == 0 && !cluster_->HasTriedAllNodes() &&
-               core.clock().MonotonicMs() < tried_ms;
+      if (core.number() == 0) {
+        // Without the others' scripts, its first clients would get NOSCRIPT.
+        const bool has_heard = cluster_->HasTriedAllNodes() && scripting_->sharing()->HasCaughtUp();
+        waits |= !has_heard && core.clock().MonotonicMs() < tried_ms;
+      }
       const cluster::View& view = cluster_->view(core);
       // Until the founder has set the version, this node would serve as if there were old ones.
       const bool lacks_version = view.nodes.size() < 2 && !core.WhyNoNewRecords().empty();

@@ -47,8 +47,9 @@ enum class ItemKind : uint8_t {
   kAskPositions = 24,  // of a consistent cut (cluster/cut_positions.h)
   kPositions = 25,     // the answer
   kNotice = 26,        // about the requests on this link (request/peer_request.h)
+  kScripts = 27,       // for the cache of scripts, and the answer (script/sharing.h)
 };
-inline constexpr uint8_t kMaxItemKind = 26;
+inline constexpr uint8_t kMaxItemKind = 27;
 
 // "HFF1": also the version of the format.
 inline constexpr uint32_t kFrameMagic = 0x31464648;

@@ -874,7 +874,7 @@ def any_node_takes_any_script():
             equal(c("EVAL", f"return redis.call('set', KEYS[1], {i})", 1, key), "OK")
             for other in clients:
                 equal(other("GET", key), str(i).encode())
-    # A script that one node knows runs wherever the key is led; the others don't know it.
+    # A script that one node knows runs wherever the key is led.
     for i, c in enumerate(clients):
         script = f"return {{{i}, redis.call('incr', KEYS[1])}}"
         equal(c("SCRIPT", "LOAD", script), sha(script).encode())
