@@ -291,7 +291,7 @@ cluster-announce: ""
 # that is not the first address of bind with port. (CONFIG SET)
 client-announce: ""
 
-# The name under which SENTINEL knows the leader. Clients with a Sentinel configuration have it
+# The name under which SENTINEL knows the master. Clients with a Sentinel configuration have it
 # there. (CONFIG SET)
 sentinel-master-name: mymaster
 

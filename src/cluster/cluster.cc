@@ -75,7 +75,8 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
       rebalancer_(engine),
       lag_gauge_(engine),
       liveness_(engine->cores(), config.loop_stall_limit_ms),
-      cut_deputy_(&engine->core(0)) {
+      cut_deputy_(&engine->core(0)),
+      seat_keeper_(&engine->core(0), credentials_.run, &liveness_) {
   seeds_.insert(seeds_.end(), config.join.begin(), config.join.end());
   credentials_.self.cores = engine->cores();
   engine->BeginClientIds(static_cast<uint32_t>(node_));

@@ -26,6 +26,7 @@
 #include "cluster/placement/rebalancer.h"
 #include "cluster/placement/remote_groups.h"
 #include "cluster/sentinel.h"
+#include "cluster/sentinel_seat.h"
 #include "cluster/shard_channels.h"
 #include "cluster/standby/lag_gauge.h"
 #include "cluster/subscribers.h"
@@ -87,6 +88,7 @@ class Cluster final : private MetaTable {
   void OnReshaped(engine::Core& core);
   bool AskCutDeputy(const PositionQuery& query, std::function<void(CutPositions)> done);
   Rebalancer& rebalancer() { return rebalancer_; }
+  SeatKeeper& seat_keeper() { return seat_keeper_; }
   const LagGauge& lag_gauge() const { return lag_gauge_; }
   // Notes that the client's program asks every node, and adds the answers up (subscribers.h).
   void NoteAddsUp(const engine::Client& client) { programs_.Note(client); }
@@ -238,6 +240,7 @@ class Cluster final : private MetaTable {
   std::unique_ptr<transport::NodeHeartbeat> node_heartbeat_;
   std::unique_ptr<Settings> settings_;  // core 0
   CutDeputy cut_deputy_;                // core 0
+  SeatKeeper seat_keeper_;              // core 0
 };
 
 }  // namespace holdfast::cluster

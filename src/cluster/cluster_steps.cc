@@ -101,6 +101,7 @@ void Cluster::Tick(Side* side) {
   LookForOriginal(side);
   LookForRemoval(side);
   KeepRecords(side);
+  seat_keeper_.Tick(*side->view);
 }
 
 void Cluster::OnReshaped(engine::Core& core) {
@@ -419,6 +420,8 @@ void Cluster::KeepRecords(Side* side) {
     if (record.state == NodeState::kJoining && HasArrived(id, *side)) {
       side->self->Call({"CLUSTER", "SETNODE", FormatId(id), "member"}, LogRefusal);
     } else if (record.state == NodeState::kLeaving && IsNowhere(id, view)) {
+      // It needs its links until its Sentinel clients have their replies.
+      if (view.plans.sentinel_seat.node == id) continue;
       side->self->Call({"CLUSTER", "SETNODE", FormatId(id), "removed"}, LogRefusal);
     }
   }

@@ -1,13 +1,12 @@
 #include "cluster/outages.h"
 
-#include "engine/engine.h"
+#include "cluster/topology.h"
 
 namespace holdfast::cluster {
 
 void Outages::Tick(const engine::Core& core, const View& view, int64_t tick_ms) {
   for (const auto& [id, record] : view.nodes) {
-    const bool is_other = id != core.engine().identity().node_id;
-    if (is_other && record.state != NodeState::kRemoved && !core.Reaches(id)) {
+    if (record.state != NodeState::kRemoved && !CanReach(core, id)) {
       missing_ms_[id] += tick_ms;
     } else {
       missing_ms_.erase(id);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <string>
 
 #include "engine/notify/pubsub.h"
@@ -22,7 +23,10 @@ std::string AddressFor(const engine::Client& client, const NodeRecord& record) {
 }  // namespace
 
 const ToldNode* MasterOf(engine::Core& core, const std::vector<ToldNode>& nodes) {
-  const raft::NodeId master = ServerOf(core, core.engine().map().first().id);
+  const auto seated = std::ranges::find_if(nodes, &ToldNode::has_seat);
+  const bool is_seated = seated != nodes.end() && seated->connected;
+  const raft::NodeId master =
+      is_seated ? seated->id : ServerOf(core, core.engine().map().first().id);
   for (const ToldNode& node : nodes) {
     if (node.id == master && !node.host.empty()) return &node;
   }
@@ -36,17 +40,19 @@ void SentinelEvents::Tick(engine::Core& core, const View& view, const Outages& o
 
 void SentinelEvents::TellOfMaster(engine::Core& core, const View& view) {
   const int64_t now_ms = core.clock().MonotonicMs();
-  if (master_id_ == core.engine().identity().node_id || core.Reaches(master_id_)) {
+  if (CanReach(core, master_id_)) {
     reached_ms_ = now_ms;
   } else if (now_ms - reached_ms_ < kReconnectsMs) {
     return;
   }
-  const raft::NodeId leader = core.engine().map().first().standing->leader();
-  const NodeRecord* record = view.Find(leader);
-  if (leader != ServerOf(core, core.engine().map().first().id) || record == nullptr) return;
+  const raft::NodeId seated = view.plans.sentinel_seat.node;
+  const raft::NodeId master =
+      CanReach(core, seated) ? seated : core.engine().map().first().standing->leader();
+  const NodeRecord* record = view.Find(master);
+  if (record == nullptr || !CanReach(core, master)) return;
   const NodeRecord old = master_.value_or(*record);
   master_ = *record;
-  master_id_ = leader;
+  master_id_ = master;
   if (old.client_address == record->client_address && old.tls_port == record->tls_port) return;
   core.pubsub().Tell(kSwitchChannel, [&core, &old, record](const engine::Client& client) {
     return core.config().sentinel_master_name + ' ' + AddressFor(client, old) + ' ' +

@@ -1,6 +1,7 @@
 // What clients with a Sentinel configuration are told. They ask a Sentinel for the address of a
 // master by its name, connect there, and listen to the Sentinel for changes. Here every node
-// answers as a Sentinel, and the master is the leader of the first partition.
+// answers as a Sentinel, and the master is the node that has the seat (cluster/sentinel_seat.h).
+// While none has it, or that node can't be reached, it is the leader of the first partition.
 //
 // Loop thread of the core whose clients they are.
 #pragma once
@@ -21,8 +22,8 @@ inline constexpr std::string_view kSwitchChannel = "+switch-master";
 // The node that clients are sent to; nullptr when it can't be told. `nodes`: from TellNodes.
 const ToldNode* MasterOf(engine::Core& core, const std::vector<ToldNode>& nodes);
 
-// Tells the subscribers of one core of each new leader, and of replicas that fail or return. While
-// there is no leader they are told nothing, since this node, which they are connected to, holds
+// Tells the subscribers of one core of each new master, and of replicas that fail or return. While
+// there is no master they are told nothing, since this node, which they are connected to, holds
 // their requests until there is.
 class SentinelEvents {
  public:

@@ -9,10 +9,6 @@
 namespace holdfast::cluster {
 namespace {
 
-bool CanReach(engine::Core& core, raft::NodeId node) {
-  return node == core.engine().identity().node_id || core.Reaches(node);
-}
-
 std::vector<SlotRange> LedBy(const engine::Engine& engine, raft::NodeId node) {
   std::vector<SlotRange> led;
   for (const engine::SlotMap::Row& row : engine.map().partitions()) {
@@ -57,6 +53,10 @@ ToldNode TellSelf(const engine::Client& client) {
 
 }  // namespace
 
+bool CanReach(const engine::Core& core, raft::NodeId node) {
+  return node == core.engine().identity().node_id || core.Reaches(node);
+}
+
 ToldNode TellAddress(const NodeRecord& record, bool encrypted) {
   ToldNode node;
   node.state = record.state;
@@ -97,7 +97,8 @@ std::vector<ToldNode> TellNodes(const Cluster* cluster, const engine::Client& cl
     node.connected = CanReach(core, id);
     node.has_failed = cluster->outages(core).HasFailed(core, id);
     node.led = LedBy(engine, id);
-    node.is_distant = node.led.empty() && IsDistant(core, view, id);
+    node.has_seat = id == view.plans.sentinel_seat.node;
+    node.is_distant = node.led.empty() && !node.has_seat && IsDistant(core, view, id);
     nodes.push_back(std::move(node));
   }
   return nodes;

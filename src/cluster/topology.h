@@ -38,10 +38,14 @@ struct ToldNode {
   std::vector<SlotRange> led;  // slots of the partitions that it leads, as far as is known
   // A standby, as seen from outside of the standby zones: no replica for that node's clients.
   bool is_distant = false;
+  bool has_seat = false;  // of the Sentinel clients' master (cluster/sentinel_seat.h)
 
   // Whether a client may be sent to it: it has all data, and is there.
   bool serves() const { return connected && state == NodeState::kMember; }
 };
+
+// Whether the node is the core's own, or one that it has a link to.
+bool CanReach(const engine::Core& core, raft::NodeId node);
 
 // Where clients reach the node of this record. The host of its cluster address, when it has only
 // told that it listens on every address.

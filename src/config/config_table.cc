@@ -381,7 +381,7 @@ constexpr Option kOptions[] = {
      .flags = kRuntime, .field = SpecialField{SetClientAnnounce, GetClientAnnounce}},
     {.section = kCluster, .name = "sentinel-master-name", .type = OptionType::kSpecial,
      .default_value = "mymaster",
-     .meaning = "The name under which SENTINEL knows the leader. Clients with a Sentinel "
+     .meaning = "The name under which SENTINEL knows the master. Clients with a Sentinel "
                 "configuration have it there.",
      .flags = kRuntime, .field = SpecialField{SetSentinelMasterName, GetSentinelMasterName}},
     {.section = kCluster, .name = "sentinel-roles", .type = OptionType::kBool,

@@ -506,6 +506,20 @@ void Server::HandOver() {
   loop_.Run();
 }
 
+// Sends Sentinel clients to the next master. The keeper limits the time that this takes.
+void Server::LeaveSentinelSeat() {
+  if (cluster_ == nullptr) return;
+  net::Timer timer(&loop_);
+  timer.Start(0, kHandOverTickMs, [&] {
+    bool has_left = false;
+    OnEveryCore([&](engine::Core& core, CoreSide&) {
+      if (core.number() == 0) has_left = cluster_->seat_keeper().Leave(cluster_->view(core));
+    });
+    if (has_left) loop_.Stop();
+  });
+  loop_.Run();
+}
+
 // Requests go to the new leaders meanwhile. Gives up after a while: some clients never pause.
 void Server::LetGo() {
   int64_t ticks_left = kLetGoMs / static_cast<int64_t>(kHandOverTickMs);
@@ -579,6 +593,7 @@ int Server::Run() {
   TellServiceManager(goal_ == Goal::kRestart ? "STATUS=Restarts for a repair" : "STOPPING=1");
   if (site_ != nullptr) site_->Leave();
   HandOver();
+  LeaveSentinelSeat();
   LetGo();
   const bool answered_all = StopEngine();
   BeforeFatalExit(nullptr);

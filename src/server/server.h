@@ -92,6 +92,7 @@ class Server final : private commands::Process {
   void OnEveryCore(const std::function<void(engine::Core&, CoreSide&)>& work);
   void HandOver();
   // Closes connections at moments when clients wait for nothing.
+  void LeaveSentinelSeat();
   void LetGo();
   // Stops the services, and then the cores. False when a client was left without an answer.
   bool StopEngine();

@@ -10,6 +10,7 @@
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "base/check.h"
+#include "cluster/cluster.h"
 #include "cluster/topology.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
@@ -128,7 +129,14 @@ void ReplySentinel(SessionContext& ctx, const ToldNode& node) {
   fields.Add("voted-leader-epoch", 0);
 }
 
+// Not for SENTINEL MASTERS, which ordinary connections of StackExchange.Redis send as well.
+void NoteSentinelClient(SessionContext& ctx) {
+  cluster::Cluster* const cluster = ServicesOf(ctx.core).cluster;
+  if (cluster != nullptr && IsMasterName(ctx, ctx.args[2])) cluster->seat_keeper().NoteAsked();
+}
+
 void SentinelGetMasterAddrByName(SessionContext& ctx) {
+  NoteSentinelClient(ctx);
   const Watched watched(ctx);
   if (!IsMasterName(ctx, ctx.args[2]) || watched.master == nullptr) return ctx.reply.NullArray();
   ctx.reply.Array(2);
@@ -137,6 +145,7 @@ void SentinelGetMasterAddrByName(SessionContext& ctx) {
 }
 
 void SentinelMaster(SessionContext& ctx) {
+  NoteSentinelClient(ctx);
   const Watched watched(ctx);
   if (!IsMasterName(ctx, ctx.args[2]) || watched.master == nullptr) return ctx.Error(kNoSuchMaster);
   ReplyMaster(ctx, watched);

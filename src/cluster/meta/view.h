@@ -91,6 +91,8 @@ inline constexpr uint16_t kVersionWithTlsPort = 4;
 inline constexpr uint16_t kVersionWithEtcd = 5;
 // From this version on partitions' records may have a term.
 inline constexpr uint16_t kVersionWithTerm = 6;
+// From this version on all nodes go by the record of the Sentinel clients' master.
+inline constexpr uint16_t kVersionWithSentinelSeat = 7;
 
 std::string NodeKey(raft::NodeId id);
 std::string FormerKey(uint64_t cluster_id);

@@ -27,6 +27,7 @@ bool IsSound(const Plan& plan) { return Rises(plan.voters) && Rises(plan.standby
 bool IsSound(const NodeReport& report) { return report.weight > 0 && report.weight <= kMostWeight; }
 bool IsSound(const Gathering& gathering) { return Rises(gathering.partitions); }
 bool IsSound(const std::vector<uint32_t>& partitions) { return Rises(partitions); }
+bool IsSound(const SentinelSeat& seat) { return seat.node != raft::kNoNode || seat.run == 0; }
 bool IsSound(uint64_t bytes) { return bytes < uint64_t{1} << 48; }
 
 template <typename Record>
@@ -62,11 +63,13 @@ Status Plans::Take(std::string_view name, std::string_view value) {
   };
   if (name == kApartKey) apart = !value.empty();
   if (name == kNewClusterKey) is_new = !value.empty();
+  if (name == kSentinelKey) has_sentinel_clients = !value.empty();
   const bool is_sound = take(kPlanPrefix, &of_partitions) && take(kReportPrefix, &reports) &&
                         take(kBytesPrefix, &bytes) && take(kPinPrefix, &pins) &&
                         take(kBorrowPrefix, &borrowed) && take(kHangsPrefix, &hanging) &&
                         take(kNeededPrefix, &needed) && take(kRatePrefix, &rates) &&
                         take(kPairPrefix, &pairs) && take(kLagsPrefix, &lagging) &&
+                        (name != kSentinelKey || ReadPlace(value, &sentinel_seat)) &&
                         (name != kGatherKey || ReadPlace(value, &gathering));
   return is_sound ? Status::Ok() : Status::Corruption("a record of the cluster's plans is damaged");
 }

@@ -16,6 +16,7 @@
 //   place/needed/<n>    1            the same, for each of the request's partitions; expires
 //   place/rate/<id>     a number     that node: its commands a second
 //   place/pair/<n, n>   time of day  a node that sees the two partitions used together; expires
+//   place/sentinel      SentinelSeat see cluster/sentinel_seat.h
 //
 // A value is format(1), then the fields (base/fields.h). CLUSTER SETPLACE writes the records, from
 // kProtocolWithPlans on. A name with kIfPrefix is a condition: nothing is written unless that
@@ -67,6 +68,14 @@ struct Gathering {
   static auto Fields(auto& self) { return std::tie(self.node, self.partitions); }
 };
 
+// The process that Sentinel clients are sent to (cluster/sentinel_seat.h).
+struct SentinelSeat {
+  raft::NodeId node = raft::kNoNode;  // kNoNode: the seat is vacant
+  uint64_t run = 0;                   // Hello::run
+  static auto Fields(auto& self) { return std::tie(self.node, self.run); }
+  bool operator==(const SentinelSeat&) const = default;
+};
+
 // See cluster/standby/roles.h.
 struct Roles {
   std::vector<std::string> standby_zones = {};
@@ -90,6 +99,8 @@ struct Plans {
   std::map<uint32_t, uint64_t> needed;
   std::map<raft::NodeId, uint64_t> rates;
   std::map<uint64_t, uint64_t> pairs;  // by PairOf
+  bool has_sentinel_clients = false;   // the next one has a record
+  SentinelSeat sentinel_seat;
 
   // Applies a record; an empty value deletes it. Corruption for bytes that PlaceValue doesn't
   // write.
@@ -127,6 +138,7 @@ inline constexpr std::string_view kIfPrefix = "if:";
 inline constexpr std::string_view kApartKey = "place/apart";
 inline constexpr std::string_view kNewClusterKey = "place/new";
 inline constexpr std::string_view kGatherKey = "place/gather";
+inline constexpr std::string_view kSentinelKey = "place/sentinel";
 std::string PlanKey(uint32_t partition);
 std::string PinKey(uint32_t partition);
 std::string ReportKey(raft::NodeId node);
