@@ -38,7 +38,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost writes of partition {{ $labels.partition }} on their way to a majority"
-          description: "Their clients were answered INDOUBT."
+          description: "Its own clients were answered INDOUBT. Other nodes have found out what became of their writes."
 
       - alert: HoldfastInternalErrors
         expr: increase(holdfast_partition_internal_errors_total[15m]) > 0

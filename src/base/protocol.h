@@ -102,5 +102,7 @@ inline constexpr uint16_t kProtocolWithSharedScripts = 7;
 inline constexpr uint16_t kProtocolWithOrderedMessages = 7;
 // Requests count their sender's losses, and nodes exchange notices (request/peer_request.h).
 inline constexpr uint16_t kProtocolWithNotices = 7;
+// Forwarded writes have names, and entries have notes with their replies (data/effect.h).
+inline constexpr uint16_t kProtocolWithNotes = 7;
 
 }  // namespace holdfast

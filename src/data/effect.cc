@@ -1,8 +1,10 @@
 #include "data/effect.h"
 
 #include <bit>
+#include <cstring>
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "data/objects/collection.h"
 
 namespace holdfast::data {
@@ -12,6 +14,8 @@ constexpr char kPayloadFormat = 1;
 constexpr char kFormatWithParts = 2;
 constexpr char kAuthorTag = 'A';
 constexpr char kPartTag = 'T';
+constexpr char kNoteTag = 'N';
+constexpr char kAskedNoteTag = 'n';
 constexpr char kRemoveWithExpiries = 'r';
 constexpr char kHistoryTag = 'h';
 constexpr uint8_t kHasPast = 1;
@@ -216,11 +220,38 @@ Status ReadPart(ByteReader* in, std::vector<Place>* needs, bool* is_part) {
   return Status::Ok();
 }
 
+// REQUIRES: a note is next.
+Status ReadNote(ByteReader* in, Note* note) {
+  const std::string_view from = in->rest();
+  uint8_t tag;
+  uint8_t kind;
+  if (!in->ReadByte(&tag) || !in->ReadFixed64(&note->origin) || !in->ReadVarint(&note->number) ||
+      !in->ReadByte(&kind) || !in->ReadLengthPrefixed(&note->replies)) {
+    return Status::Corruption("a note is cut short");
+  }
+  std::string_view reply;
+  for (ByteReader replies(note->replies); !replies.empty();) {
+    if (!replies.ReadLengthPrefixed(&reply)) return Status::Corruption("a note is damaged");
+  }
+  note->is_asked_for = tag == kAskedNoteTag;
+  note->record = from.substr(0, from.size() - in->rest().size());
+  note->kind = static_cast<NoteKind>(kind);
+  switch (note->kind) {
+    case NoteKind::kReplies:
+    case NoteKind::kDigest:
+    case NoteKind::kApplied:
+    case NoteKind::kInMemory:
+    case NoteKind::kRecalled:
+      return Status::Ok();
+  }
+  return Status::Unsupported("note of an unknown kind " + std::to_string(kind));
+}
+
 using VisitPart = std::function<Status(size_t offset, const std::vector<Place>& needs)>;
 
-// Either may be null.
+// Each of the three may be null.
 Status Read(std::string_view payload, const std::function<Status(const Effect&)>* visit_effect,
-            const VisitPart* visit_part) {
+            const VisitPart* visit_part, const SeeNote* see_note = nullptr) {
   ByteReader in(payload);
   uint8_t format;
   if (!in.ReadByte(&format)) return Status::Corruption("empty payload");
@@ -238,6 +269,12 @@ Status Read(std::string_view payload, const std::function<Status(const Effect&)>
         if (visit_part != nullptr) RETURN_IF_ERROR((*visit_part)(offset, needs));
         continue;
       }
+    }
+    if (in.rest().front() == kNoteTag || in.rest().front() == kAskedNoteTag) {
+      Note note;
+      RETURN_IF_ERROR(ReadNote(&in, &note));
+      if (see_note != nullptr) (*see_note)(note);
+      continue;
     }
     RETURN_IF_ERROR(ReadAuthor(&in, &author));
     Effect effect;
@@ -319,6 +356,45 @@ void AppendAuthor(std::string* payload, const Author& author) {
 
 Status ForEachEffect(std::string_view payload, const std::function<Status(const Effect&)>& visit) {
   return Read(payload, &visit, nullptr);
+}
+
+Status ForEachEffect(std::string_view payload, const std::function<Status(const Effect&)>& visit,
+                     SeeNote see_note) {
+  return Read(payload, &visit, nullptr, &see_note);
+}
+
+void AppendNote(std::string* payload, const Note& note, std::span<const std::string> replies) {
+  char bytes[2 + sizeof note.origin + 2 * kMostVarintBytes];
+  size_t length = 0;
+  for (const std::string& reply : replies) {
+    length += static_cast<size_t>(PutVarint(bytes, reply.size()) - bytes) + reply.size();
+  }
+  char* at = bytes;
+  *at++ = note.is_asked_for ? kAskedNoteTag : kNoteTag;
+  std::memcpy(at, &note.origin, sizeof note.origin);
+  at = PutVarint(at + sizeof note.origin, note.number);
+  *at++ = static_cast<char>(note.kind);
+  AppendUpTo(payload, bytes, PutVarint(at, length));
+  for (const std::string& reply : replies) AppendLengthPrefixed(payload, reply);
+}
+
+bool IsAskedFor(std::string_view record) { return record.front() == kAskedNoteTag; }
+
+Note NoteIn(std::string_view record) {
+  ByteReader in(record);
+  Note note;
+  CHECK(ReadNote(&in, &note).ok());
+  return note;
+}
+
+std::vector<std::string> RepliesOf(std::string_view replies) {
+  std::vector<std::string> all;
+  for (ByteReader in(replies); !in.empty();) {
+    std::string_view reply;
+    CHECK(in.ReadLengthPrefixed(&reply));
+    all.emplace_back(reply);
+  }
+  return all;
 }
 
 Needs::Needs(std::vector<Place> all) : places(std::move(all)), bytes(EncodePart(places)) {}

@@ -18,6 +18,8 @@
 //              of a key in a history (not known to 0.2.0); flags: 1 = has_past, 2 = has_expired
 //   part       'T' count(varint), then as often: partition(varint) * 2 + joined(0 or 1),
 //              term(varint) index(varint)
+//   note       'N' origin(u64 LE) number(varint) kind(byte) length replies, each with a length
+//              'n' the same: its origin will ask for it (neither is known to 0.4.0)
 // A patch rewrites a part of a value (the rest is kept, zero bytes where it grows) and a meta
 // effect keeps the whole value: APPEND or EXPIRE on a large value log a few bytes. An elements
 // effect creates the collection when there is none, and changes some of its elements; a remove
@@ -30,11 +32,17 @@
 // A part isn't an effect, either: it begins what a transaction over several partitions does here,
 // and names the entries that have to be kept for that to be final, and for all that follows it
 // (txn/resolver.h). A payload with parts has format 2, which 0.1.0 can't read.
+//
+// Nor is a note: it tells another node what became of a request that it has forwarded, and changes
+// no state. Each names its origin in full, so that a payload can be cut between any two records.
 #pragma once
+
+#include <absl/functional/function_ref.h>
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -109,6 +117,27 @@ struct Effect {
   Author author;
 };
 
+// What a note says of an attempt (request/named_attempt.h). The values are stored; never change
+// them.
+enum class NoteKind : char {
+  kReplies = 'R',  // it has run, and these are the replies to its commands
+  kDigest = 'D',   // it has only read, and this is the digest of its replies
+  kApplied = 'A',  // it was applied, and its replies aren't in the log
+  // These two concern all attempts of the origin up to that one, unless they have an earlier note.
+  kInMemory = 'M',  // they may have changed keys in memory, which outlast this term
+  kRecalled = 'C',  // they will never run
+};
+
+struct Note {
+  uint64_t origin = 0;
+  uint64_t number = 0;
+  NoteKind kind = NoteKind::kReplies;
+  bool is_asked_for = false;  // its origin has no copy of the log
+  // Set only in a note that was read: its replies (see RepliesOf), and all its bytes.
+  std::string_view replies = {};
+  std::string_view record = {};
+};
+
 // Starts a payload; AppendEffect adds to it.
 void AppendPayloadHeader(std::string* payload);
 void AppendEffect(std::string* payload, const Effect& effect);
@@ -119,9 +148,19 @@ void AppendAuthor(std::string* payload, const Author& author);
 // Appends the effect, after the header and its author if these are needed. `last`: the author of
 // the payload's last effect.
 void AppendWithAuthor(std::string* payload, const Effect& effect, Author* last);
+void AppendNote(std::string* payload, const Note& note, std::span<const std::string> replies);
+// REQUIRES: `record` is what AppendNote has written.
+bool IsAskedFor(std::string_view record);
+Note NoteIn(std::string_view record);
+// REQUIRES: these are the Note::replies of a note that was read from a payload.
+std::vector<std::string> RepliesOf(std::string_view replies);
 
 // Calls `visit` for each effect, in order, until it fails. The views point into `payload`.
 Status ForEachEffect(std::string_view payload, const std::function<Status(const Effect&)>& visit);
+// The same, and `see_note` hears of each note in its turn.
+using SeeNote = absl::FunctionRef<void(const Note&)>;
+Status ForEachEffect(std::string_view payload, const std::function<Status(const Effect&)>& visit,
+                     SeeNote see_note);
 // The largest revision of any effect in a payload.
 Result<uint64_t> RevisionOf(std::string_view payload);
 

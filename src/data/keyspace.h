@@ -119,12 +119,12 @@ class Keyspace {
   Object* Apply(const Effect& effect, Object* existing);
   // Applies the payload of a committed entry (follower, replay). Corruption when it can't be read
   // or contradicts the state; some of its effects may have been applied then.
-  // `see_author` hears of each author that the payload names. With `holder`, which has the payload,
-  // a large value stays there, and its key holds it.
+  // `see_author` hears of each author that the payload names, and `see_note` of each note. With
+  // `holder`, which has the payload, a large value stays there, and its key holds it.
   Status ApplyPayload(
       std::string_view payload,
       absl::FunctionRef<void(const Author& author)> see_author = [](const Author&) {},
-      const SharedBytes* holder = nullptr);
+      const SharedBytes* holder = nullptr, SeeNote see_note = [](const Note&) {});
   // Takes in one record of the store, when loading. Records of dead databases set
   // found_dead_records() and are ignored; `dead`, unless null, says whether this is one.
   // REQUIRES: no record with this key was loaded before.

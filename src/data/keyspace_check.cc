@@ -113,9 +113,9 @@ Status Keyspace::CheckExpiries(const Object& object, std::string_view changes) {
 
 Status Keyspace::ApplyPayload(std::string_view payload,
                               absl::FunctionRef<void(const Author& author)> see_author,
-                              const SharedBytes* holder) {
+                              const SharedBytes* holder, SeeNote see_note) {
   Author last;
-  return ForEachEffect(payload, [this, &last, &see_author, holder](const Effect& decoded) {
+  const auto apply = [this, &last, &see_author, holder](const Effect& decoded) {
     if (decoded.author != last) {
       last = decoded.author;
       see_author(last);
@@ -142,7 +142,8 @@ Status Keyspace::ApplyPayload(std::string_view payload,
       RETURN_IF_ERROR(CheckExpiries(*object, effect.changes));
     }
     return Status::Ok();
-  });
+  };
+  return ForEachEffect(payload, apply, see_note);
 }
 
 }  // namespace holdfast::data

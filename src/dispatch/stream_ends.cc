@@ -37,9 +37,18 @@ struct EndsQuestion {
   uint64_t epoch = 0;
 };
 
-void TakeEnds(const EndsQuestion& question, PeerReply told) {
+void AskLeader(const std::shared_ptr<EndsQuestion>& question);
+
+void TakeEnds(const std::shared_ptr<EndsQuestion>& asked, PeerReply told) {
+  const EndsQuestion& question = *asked;
   PendingXread& xread = *question.xread;
   Operation& operation = *xread.operation;
+  if (told.error == kClusterDown) {
+    const Router::Grace grace = xread.core->router().GraceOf(operation, {&question.partition, 1});
+    if (grace == Router::Grace::kWaitsOn) return AskLeader(asked);
+    if (grace == Router::Grace::kTimesOut) told = operation.TimedOut();
+    return operation.OnServed(told.TakeBytes());
+  }
   if (!told.error.empty()) return operation.OnServed(told.TakeBytes());
   const bool undisturbed = xread.core->router().epoch(question.partition) == question.epoch;
   CHECK(told.replies.size() == question.ends.size());
@@ -75,7 +84,7 @@ void AskLeader(const std::shared_ptr<EndsQuestion>& question) {
   description.is_ordered = false;
   description.is_pipelined = false;
   description.answer = [question](const Operation&, PeerReply told) {
-    TakeEnds(*question, std::move(told));
+    TakeEnds(question, std::move(told));
   };
   const Router& router = xread.core->router();
   const uint64_t epoch = router.epoch(question->partition);

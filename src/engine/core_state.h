@@ -204,6 +204,8 @@ class CoreState : public PartitionHost {
   void GatesLost(Partition* partition) final;
   void Requeue(Partition* partition, BlockedRequest request) final;
   void StandingChanged(Partition* partition) final;
+  uint64_t process_name() const final;
+  void TellOrigins(LogNews news) final;
   void FellBehind() final;
   void WithCoresLocked(const std::vector<Partition*>& partitions,
                        absl::FunctionRef<void()> work) final;

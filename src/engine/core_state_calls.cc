@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/rng.h"
 #include "engine/client/client_request.h"
 #include "engine/core.h"
 #include "engine/core_state.h"
@@ -106,6 +107,7 @@ void CoreState::StandingChanged(Partition* partition) {
   const bool is_own = has_copy || partition->is_meta() || partition->leadership().leads();
   standing.NoteCopy(has_copy);
   standing.NoteTerm(partition->replica()->term());
+  if (is_own) standing.NoteLeaderTerm(partition->replica()->term());
   standing.NoteLeader(is_own ? partition->replica()->group().leader() : heard_leaders_[id],
                       partition->ready());
   if (core.peer_events.on_standing) core.peer_events.on_standing(*partition);
@@ -125,6 +127,16 @@ void CoreState::StandingChanged(Partition* partition) {
       there->LeaderChanged(id, leads);
     });
   }
+}
+
+uint64_t CoreState::process_name() const {
+  static const uint64_t name = ProcessNameOf(RandomSeed());
+  return name;
+}
+
+void CoreState::TellOrigins(LogNews news) {
+  // Before the cores run no attempt has left.
+  if (!outboxes_.empty()) own().forwarding().TellOrigins(std::move(news));
 }
 
 void CoreState::HearLeader(Partition* partition, raft::NodeId leader) {

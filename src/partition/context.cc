@@ -550,6 +550,7 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   gate_index_ = std::max(gate_index_, outcome.index);
   emitted_ |= outcome.wrote;
   saw_keys_ |= outcome.saw_keys;
+  saw_memory_ |= outcome.saw_memory;
   needs_round_ |= outcome.needs_round;
   if (!outcome.failure.empty()) {
     if ((command.acl & kAclScripting) == 0) throw Failure{outcome.failure};

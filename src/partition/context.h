@@ -446,6 +446,7 @@ class ExecContext {
   uint64_t gate_index_ = 0;
   bool emitted_ = false;
   bool saw_keys_ = false;
+  bool saw_memory_ = false;   // a script: see Outcome
   bool read_inside_ = false;  // a script: it has run a command that only reads
   bool needs_leader_ = false;
   bool needs_round_ = false;

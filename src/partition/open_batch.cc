@@ -31,6 +31,12 @@ bool OpenBatch::Add(const data::Effect& effect, const data::Author& author,
   return names_author;
 }
 
+void OpenBatch::AddNote(std::string_view record) {
+  if (empty()) Begin();
+  if (is_held()) MakeRoom(record.size());
+  payload_->append(record);
+}
+
 void OpenBatch::Begin() {
   if (payload_ == nullptr) payload_ = std::make_shared<std::string>();
   payload_->reserve(reserve_);

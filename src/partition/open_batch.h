@@ -31,6 +31,7 @@ class OpenBatch {
   // the value.
   bool Add(const data::Effect& effect, const data::Author& author,
            const std::shared_ptr<std::string>* buffer = nullptr);
+  void AddNote(std::string_view record);  // see data::AppendNote
   // The payload so far, for a caller that goes on using bytes that were added to it: they stay
   // where they are and as they are. REQUIRES: it isn't empty.
   SharedBytes Hold() const { return {payload_, payload()}; }

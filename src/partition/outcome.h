@@ -31,6 +31,9 @@ struct Outcome {
   bool leaves_value = false;
   bool saw_keys = false;   // a handler has looked a key up
   bool cut_short = false;  // a script was ended from outside
+  // Only of a named attempt: one of its commands has run in a database in memory, or may write.
+  bool saw_memory = false;
+  bool may_write = false;
   // Not empty: the request ends with this error, and what it has changed is taken back.
   std::string_view failure;
   LocalTxn* local_txn = nullptr;                      // the request has more partitions than one

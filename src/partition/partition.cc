@@ -28,6 +28,13 @@ bool IsAuditedBy(const Command& command, SlotRange slots) {
   return command.has(kAudited) && (command.route != Route::kEveryPartition || slots.first == 0);
 }
 
+// `saw_memory`: its handler has looked into a database in memory.
+void AddFactsForNote(const Request& request, const data::Keyspace& keyspace, bool saw_memory,
+                     Outcome* outcome) {
+  outcome->saw_memory |= saw_memory || keyspace.map().IsInMemory(request.db);
+  outcome->may_write |= request.command->may_write();
+}
+
 Caller WithErrorCounted(Caller caller) {
   caller.error_counted = true;
   return caller;
@@ -149,6 +156,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   context.runs_again_ = std::exchange(outcome->runs_again, false);
   context.local_txn_ = outcome->local_txn;
   context.RunHandler();
+  if (caller.attempt.is_set()) AddFactsForNote(request, *keyspace_, context.saw_memory_, outcome);
   if (context.postponed_) {
     CHECK(!context.emitted() && out->size() == begin);
     outcome->postponed = true;
@@ -315,6 +323,7 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
     return runs_.UndoFailed(request, caller, std::move(outcome));
   }
   if (caller.once != nullptr && !outcome.blocked) receipts_.KeepReplies(caller, {out, 1}, &outcome);
+  if (caller.attempt.is_set()) NoteReplies(caller.attempt, {out, 1}, &outcome);
   if (outcome.deferred) return deferred_.Suspend(Finish(outcome, caller.unconfirmed));
   return Finish(outcome, caller.unconfirmed || outcome.tells_no_state);
 }
@@ -392,6 +401,7 @@ ExecResult Partition::EndTransaction(const Caller& caller, std::span<std::string
   if (caller.once != nullptr) {
     KeeperOf(*caller.once, local_txn)->receipts_.KeepReplies(caller, replies, outcome);
   }
+  if (caller.attempt.is_set()) NoteReplies(caller.attempt, replies, outcome);
   return local_txn == nullptr ? Finish(*outcome, caller.unconfirmed)
                               : local_txn->Finish(outcome, caller.unconfirmed);
 }

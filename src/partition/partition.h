@@ -19,7 +19,7 @@
 //     Histories     keys with a past               Latches          slots that others wait for
 //     Participant   distributed transactions       WaitQueue        requests that can't run yet
 //     Handover      keys in memory at a transfer   IndexUpkeep      search indexes
-//     DeferredReplies   long searches
+//     Notes         replies in the log             DeferredReplies  long searches
 //
 // One thread at a time: that of the owning core, or the holder of its core lock
 // (engine/core_lock.h). A simulation drives it without one.
@@ -63,6 +63,7 @@
 #include "partition/partition_options.h"
 #include "partition/reply/gate.h"
 #include "partition/reply/key_event_queue.h"
+#include "partition/reply/notes.h"
 #include "partition/reply/read_rounds.h"
 #include "partition/reply/receipts.h"
 #include "partition/reply/touched_keys.h"
@@ -124,6 +125,7 @@ class Partition : public replica::StateMachine {
   const Leadership& leadership() const { return leadership_; }
   ApplyQueue& apply_queue() { return apply_queue_; }
   ReadRounds& reads() { return reads_; }
+  Notes& notes() { return notes_; }
   Eviction& eviction() { return eviction_; }
   MaxmemoryPolicy PolicyOf(uint32_t db) const {
     return host_->config().PolicyOf(keyspace_->map().IsInMemory(db));
@@ -225,7 +227,7 @@ class Partition : public replica::StateMachine {
   void OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) override;
   void OnReads(const raft::ReadAnswer& answer) override;
   void OnStanding(const raft::Standing& standing) override;
-  void BeforeOwnEntry() override { ProposeBatch(); }
+  void BeforeOwnEntry() override;
   bool MayWaitForOthers() const override {
     return (apply_queue_.may_have_parts() && !leadership_.gives_up()) || handover_.IsWanted();
   }
@@ -476,6 +478,11 @@ class Partition : public replica::StateMachine {
   void PublishKeyEvents();
   void ForgetKeyEvents(bool only_open);
 
+  // ---- partition/reply/notes.cc
+  // A named attempt is over, and Finish comes next: logs or keeps its replies.
+  void NoteReplies(const NamedAttempt& attempt, std::span<const std::string> replies,
+                   Outcome* outcome);
+
   // ---- partition_source.cc: while it follows a Redis
   std::string_view WhyRefusedByReplica(uint32_t flags) const;
   // Whether it knows the state that this record has.
@@ -541,6 +548,7 @@ class Partition : public replica::StateMachine {
   Eviction eviction_{this, host_};
   WaitingRequests waits_{this, host_};
   Receipts receipts_{this, host_};
+  Notes notes_{this, host_, &batch_};
   Histories histories_{this, host_};
   Latches latches_{this, host_, &expirer_, &load_};
   Participant participant_{this, host_};

@@ -57,6 +57,7 @@ int64_t Partition::Tick() {
   bool more = values_.DropValues();
   more |= keyspace_->Divide(keyspace_->has_indexes() ? indexes_.MostDivided() : kDividedPerTick);
   more |= indexes_.Tick();
+  notes_.Tick(now_ms);
   if (!ready()) return more ? now_ms + 1 : 0;
   // While a request is suspended, everything has to stay as it left it.
   runs_.NoteTick();
@@ -105,6 +106,17 @@ void Partition::OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) {
 
 void Partition::OnReads(const raft::ReadAnswer& answer) {
   if (reads_.TakeAnswer(answer)) Commit(commit_index_, 0);
+}
+
+void Partition::BeforeOwnEntry() {
+  // A transfer takes no entry once it has begun, and may take the keys in memory along.
+  const bool is_amid_script = runs_.holds_batch() && has_open_changes();
+  if (notes_.has_unlogged_writes() && ready() && has_whole_memory() && !is_amid_script) {
+    PlaceEmptyBatch();
+    notes_.AddWritesInMemory();
+    return ProposeNow();
+  }
+  ProposeBatch();
 }
 
 // The group may have appended an entry of its own; see BeforeOwnEntry.
@@ -178,6 +190,7 @@ bool Partition::TellHistories(uint64_t index, const SharedBytes& payload) {
 void Partition::TakeCommitted() {
   if (applied_index_ == handed_out_) return;
   CHECK_MSG(!replica_->group().is_damaged(), "a copy that awaits repair applies an entry");
+  notes_.BeforeEntries(applied_index_);
   data::PersistJob job;
   for (uint64_t index = applied_index_ + 1; index <= handed_out_; ++index) {
     const raft::Entry& entry = replica_->EntryAt(index);
@@ -187,7 +200,8 @@ void Partition::TakeCommitted() {
     if (payload == nullptr) continue;
     if (index > memory_index_) {
       const Status status = keyspace_->ApplyPayload(
-          *payload, [this](const data::Author& author) { waits_.NoteAuthor(author); }, &payload);
+          *payload, [this](const data::Author& author) { waits_.NoteAuthor(author); }, &payload,
+          [this, index, &payload](const data::Note& note) { notes_.Hear(note, index, payload); });
       if (!status.ok()) Fatal("a committed entry can't be applied: " + status.message());
     }
     if (index > heard_index_) TellFirst(index, payload);
@@ -205,6 +219,7 @@ void Partition::TakeCommitted() {
   while (!proposed_.empty() && proposed_.front().first <= applied_index_) proposed_.pop_front();
   job.applied_index = applied_index_;
   job.applied_term = replica_->TermAt(applied_index_);
+  notes_.TellOrigins(job.applied_term);
   job.terms = apply_queue_.TakeChangedTerms();
   host_->Persist(this, std::move(job));
   values_.NoteApplied();

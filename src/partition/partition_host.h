@@ -136,6 +136,10 @@ class PartitionHost {
   virtual void Requeue(class Partition* partition, BlockedRequest request) = 0;
   // The partition leads from now on, or follows another node.
   virtual void StandingChanged(class Partition* partition) = 0;
+  // The name of this process in the notes of logs (request/named_attempt.h); 0: it has none.
+  virtual uint64_t process_name() const { return 0; }
+  // Takes the news to the routers that they concern, in the order of the calls.
+  virtual void TellOrigins(LogNews) {}
   // A parent has made progress towards its final seal (data/split/repartition.h).
   virtual void RepartitionGoesOn() {}
   // A partition follows, and lacks changes that were acknowledged a while ago.

@@ -76,6 +76,9 @@ bool Partition::LeadIfReady() {
   handover_.Adopt();
   revisions_->Publish();
   if (!std::exchange(has_leader_state_, false)) keyspace_->RestartLeases();
+  // A round tells the others at once that earlier terms are over, which their lost writes wait for.
+  const bool has_others = replica_->group().membership().voters.size() > 1;
+  if (has_others && host_->AllRead(kProtocolWithNotes)) reads_.UseRound();
   if (is_sealed()) return true;
   sessions_.FindSessionsElsewhere();
   // A session and its keys may be in two entries, when a long command has found it over.
@@ -136,6 +139,7 @@ void Partition::StepDown() {
   if (!ends_later) runs_.Abandon(/*answer=*/true);
   participant_.Forget();
   handover_.Forget();
+  notes_.Forget();
   values_.ForgetCopies();
   values_.EndLoads();
   // EXEC takes keys that were watched here for modified: they may be changed under another leader.
@@ -163,6 +167,7 @@ void Partition::ForgetUncommitted() {
   batch_.Clear();
   unlogged_.Clear();
   histories_.ForgetUncommitted();
+  notes_.ForgetAfter(applied_index_);
   keyspace_->EmptyDatabasesInMemory();
   ForgetKeyEvents(/*only_open=*/false);
   load_.failed_proposals += proposed_.size();
@@ -262,6 +267,7 @@ std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspac
   touched_ = TouchedKeys();
   all_touched_ = 0;
   waits_.ForgetServed();
+  notes_.TellOfGap();
   for (CommitListener* listener : listeners_) listener->OnReplaced(*keyspace_);
   return keyspace;
 }

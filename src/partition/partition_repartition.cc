@@ -72,12 +72,14 @@ void Partition::Seal(const std::vector<Partition*>& parents, const data::Reparti
   }
   const std::string value = data::EncodeSeal(seal);
   for (Partition* const one : parents) {
+    one->notes_.AddWritesInMemory();
     one->PutOwn(data::SealName(one->slots_.first), value, now_ms);
   }
 }
 
 void Partition::AfterSeal() {
   participant_.Forget();
+  notes_.Forget();
   values_.EndLoads();
   waits_.GiveBlockedBack();
   host_->StandingChanged(this);

@@ -16,6 +16,7 @@ void AnswerRouter(Partition* partition, const RetryState::Kind& kind, const Exec
                   PeerReply&& reply, const Origin& origin, ReplyObserver* observer, Done done) {
   CHECK(result.repeat != Repeat::kOnAllPartitions);
   if (result.repeat == Repeat::kAtNextLeader) return done(PeerReply::Back(PeerOutcome::kNotLeader));
+  reply.is_idle = kind.is_named && !result.is_write;
   if (observer != nullptr) {
     observer->OnReplyMade(origin, reply.ReplyBytes(),
                           !result.is_write && MayLackReceipt(kind, reply));
@@ -101,7 +102,7 @@ void RunRequest(Partition* partition, const PeerRequest& request, const Origin& 
       done(PeerReply());
       return;
     case PeerRequestType::kDistributed:
-      partition->participant().Take(*request.txn, std::move(done));
+      partition->participant().Take(*request.txn, request.attempt(), std::move(done));
       return;
     case PeerRequestType::kMultiPartitionCommand:
     case PeerRequestType::kMultiPartitionExec:

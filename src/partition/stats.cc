@@ -120,6 +120,7 @@ void CoreStats::Merge(const CoreStats& other) {
   forwarded_received += other.forwarded_received;
   forwarded_refused += other.forwarded_refused;
   forwarded_in_doubt += other.forwarded_in_doubt;
+  for (size_t i = 0; i < lost_writes.size(); ++i) lost_writes[i] += other.lost_writes[i];
   far_transactions += other.far_transactions;
   far_transactions_shared += other.far_transactions_shared;
   far_transactions_undone += other.far_transactions_undone;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -59,6 +60,19 @@ struct PartitionLoad {
   uint64_t failed_proposals = 0;  // leadership was lost before they were committed
 };
 
+// What became of a forwarded write whose reply was lost (engine/route/verdicts.h).
+enum class LostWrite : uint8_t {
+  kAnswered,    // the log had its reply
+  kNotApplied,  // the log has shown that it changed nothing
+  // ---- The reasons for which the log couldn't give either answer.
+  kReplyNotLogged,
+  kNotClosed,
+  kLogHasGap,
+  kInMemory,
+  kUnnamed,
+  kCount,
+};
+
 struct CoreStats {
   std::vector<CommandStats> commands;                   // by Command::id
   std::map<std::string, uint64_t, std::less<>> errors;  // replies by error prefix
@@ -97,10 +111,11 @@ struct CoreStats {
   uint64_t acl_denied_channels = 0;
   uint64_t acl_denied_databases = 0;
   uint64_t acl_denied_certificates = 0;
-  uint64_t forwarded_sent = 0;           // requests to other nodes
-  uint64_t forwarded_received = 0;       // requests of other nodes
-  uint64_t forwarded_refused = 0;        // own requests that came back, to be sent elsewhere
-  uint64_t forwarded_in_doubt = 0;       // own writes whose answer was lost
+  uint64_t forwarded_sent = 0;      // requests to other nodes
+  uint64_t forwarded_received = 0;  // requests of other nodes
+  uint64_t forwarded_refused = 0;   // own requests that came back, to be sent elsewhere
+  uint64_t forwarded_in_doubt = 0;  // own writes whose answer was lost
+  std::array<uint64_t, static_cast<size_t>(LostWrite::kCount)> lost_writes = {};  // by verdict
   uint64_t far_transactions = 0;         // that this core has run to their end
   uint64_t far_transactions_shared = 0;  // of those: together with other requests
   uint64_t far_transactions_undone = 0;  // they came to nothing, and ran again
@@ -118,6 +133,7 @@ struct CoreStats {
 
   // Counts an error reply by the word it begins with; at most 128 different words are kept.
   void CountError(std::string_view text);
+  void CountLostWrite(LostWrite verdict) { ++lost_writes[static_cast<size_t>(verdict)]; }
   void Merge(const CoreStats& other);
   // CONFIG RESETSTAT.
   void Reset();

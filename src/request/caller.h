@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "data/effect.h"
+#include "request/named_attempt.h"
 #include "resp/writer.h"
 
 namespace holdfast::engine {
@@ -95,6 +96,7 @@ struct Caller {
   uint32_t client_core = 0;  // the core of that client or link
   // The client may send the request again (request/once.h); valid while the command runs.
   const Once* once = nullptr;
+  NamedAttempt attempt;  // of a request that another node has sent
 
   // It has been let in: no lack of room ends it, nor a key that has got another type.
   bool waits_already() const { return retry || has_waited; }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -63,6 +64,10 @@ using KeyFlagsHandler = uint32_t (*)(Args args);
 
 // See SafeToRepeatMs.
 using RepeatHandler = int64_t (*)(Args args);
+
+// For how many milliseconds a request waits for elements before it replies null; 0: for ever.
+// Nullopt: it doesn't wait, or its timeout makes no sense. REQUIRES: the arity is right.
+using TimeoutHandler = std::optional<int64_t> (*)(Args args);
 
 // Runs a session command for a script, which has no connection (script/session_call.h).
 using ScriptHandler = void (*)(script::SessionCall& call);
@@ -285,6 +290,7 @@ struct Command {
   RequestTest reads_index = nullptr;   // see ReadsIndex
   RequestTest only_renews = nullptr;   // it gives its key more time, and changes nothing else
   RepeatHandler safe_to_repeat_ms = nullptr;
+  TimeoutHandler timeout_ms = nullptr;  // only where null says no more than that nothing came
   ScriptHandler in_script = nullptr;  // null: the session handler runs, with a client for this call
   SecretHandler is_secret = nullptr;
   AuditHandler audited_as = nullptr;

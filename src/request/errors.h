@@ -27,9 +27,12 @@ inline constexpr std::string_view kCrossSlot =
 inline constexpr std::string_view kDiskFull =
     "MISCONF Errors writing to disk are near: free space is below disk-reserve-bytes, so writes "
     "are refused until there is more";
-// Only request/retry_state.cc gives this answer.
+// Only request/retry_state.cc gives these two answers.
 inline constexpr std::string_view kInDoubt =
     "INDOUBT the write was proposed but its outcome is not known";
+inline constexpr std::string_view kInDoubtButApplied =
+    "INDOUBT the write was applied, but its reply was lost with the leader or the link to it; "
+    "don't repeat it";
 inline constexpr std::string_view kTryAgain =
     "TRYAGAIN the partition has no leader yet; nothing was applied";
 inline constexpr std::string_view kReshaped =

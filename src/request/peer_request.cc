@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/fields.h"
 #include "base/protocol.h"
 #include "data/store/record.h"
 #include "request/errors.h"
@@ -17,6 +18,7 @@ constexpr uint8_t kVersion = 1;
 // In place of the version.
 constexpr char kSeries = 2;
 constexpr char kWithLosses = 3;
+constexpr char kWithOrigin = 4;
 constexpr uint8_t kNoTouch = 1;
 constexpr uint8_t kResp3 = 2;
 constexpr uint8_t kHasFunctions = 4;
@@ -35,6 +37,7 @@ constexpr uint8_t kExecuted = 1;
 constexpr uint8_t kRefused = 2;
 constexpr uint8_t kReadNothing = 4;
 constexpr uint8_t kAsksAck = 8;
+constexpr uint8_t kIdle = 16;
 
 Status Bad(std::string_view what) {
   return Status::Corruption("forwarded " + std::string(what) + ": malformed");
@@ -48,12 +51,42 @@ Status ReadVersion(ByteReader* reader, std::string_view what) {
                              std::to_string(version));
 }
 
-Status ReadVersionAndLosses(ByteReader* reader, PeerRequest* request) {
+void AppendVersionAndSender(std::string* out, const PeerRequest& request) {
+  if (request.losses == 0 && request.origin == 0) return out->push_back(kVersion);
+  out->push_back(request.origin == 0 ? kWithLosses : kWithOrigin);
+  AppendVarint(out, request.losses);
+  if (request.origin == 0) return;
+  AppendFixed64(out, request.origin);
+  AppendVarint(out, request.unanswered * 2u + (request.asks_notes ? 1 : 0));
+  if (request.unanswered > 0) AppendVarint(out, request.to_earlier);
+}
+
+bool ReadOrigin(ByteReader* reader, PeerRequest* request) {
+  uint64_t unanswered_and_asks;
+  if (!reader->ReadFixed64(&request->origin) || request->origin == 0 ||
+      !reader->ReadVarint(&unanswered_and_asks) || unanswered_and_asks / 2 > UINT16_MAX) {
+    return false;
+  }
+  request->asks_notes = unanswered_and_asks % 2 == 1;
+  request->unanswered = static_cast<uint16_t>(unanswered_and_asks / 2);
+  request->to_earlier = 0;
+  if (request->unanswered == 0) return true;
+  uint64_t to_earlier;
+  if (!reader->ReadVarint(&to_earlier) || to_earlier == 0 || to_earlier > UINT32_MAX) return false;
+  request->to_earlier = static_cast<uint32_t>(to_earlier);
+  return true;
+}
+
+Status ReadVersionAndSender(ByteReader* reader, PeerRequest* request) {
   request->losses = 0;
-  if (!reader->rest().starts_with(kWithLosses)) return ReadVersion(reader, "request");
+  request->origin = 0;
+  const bool has_origin = reader->rest().starts_with(kWithOrigin);
+  if (!has_origin && !reader->rest().starts_with(kWithLosses))
+    return ReadVersion(reader, "request");
   uint8_t version;
-  const bool is_read = reader->ReadByte(&version) && reader->ReadVarint(&request->losses);
-  return is_read && request->losses != 0 ? Status::Ok() : Bad("request");
+  if (!reader->ReadByte(&version) || !reader->ReadVarint(&request->losses)) return Bad("request");
+  const bool is_whole = has_origin ? ReadOrigin(reader, request) : request->losses != 0;
+  return is_whole ? Status::Ok() : Bad("request");
 }
 
 bool ReadDatabase(ByteReader* reader, uint32_t* db) {
@@ -175,6 +208,9 @@ bool HasItsParts(const PeerRequest& request) {
   if (request.once.has_value() ? !RunsCommands(request) : request.once_limit.has_value())
     return false;
   if (request.acl_allowed_all && request.acl_user.empty()) return false;
+  if (request.origin != 0 &&
+      (request.term == 0 || !(RunsCommands(request) || request.txn != nullptr)))
+    return false;
   switch (request.type) {
     case PeerRequestType::kCommand:
     case PeerRequestType::kMultiPartitionCommand:
@@ -208,6 +244,14 @@ void PeerRequest::FitTo(uint16_t peer_protocol, int64_t now_ms,
   }
 }
 
+bool PeerRequest::ActsOnlyInLogs() const {
+  // The others may change members, move leaders or talk to a Redis.
+  const auto is_about_keys = [](const PeerCommand& one) {
+    return one.command->route != Route::kMeta && one.command->route != Route::kPartition;
+  };
+  return txn != nullptr || (!commands.empty() && std::ranges::all_of(commands, is_about_keys));
+}
+
 size_t PeerRequest::MemoryBytes() const {
   size_t bytes = sizeof(PeerRequest) + address.size() + name.size();
   for (const PeerCommand& command : commands) {
@@ -234,6 +278,7 @@ Caller PeerRequest::MakeCaller() const {
   caller.link = link;
   caller.client_core = client_core;
   if (once.has_value()) caller.once = &*once;
+  if (origin != 0) caller.attempt = attempt();
   return caller;
 }
 
@@ -255,6 +300,14 @@ void PeerRequest::SetCaller(const Caller& caller) {
   link = caller.link;
   client_core = caller.client_core;
   if (caller.once != nullptr) once = *caller.once;
+  if (!caller.attempt.is_set()) return;
+  origin = caller.attempt.origin;
+  id = caller.attempt.number;
+  term = caller.attempt.term;
+  partition = caller.attempt.home;
+  asks_notes = caller.attempt.asks;
+  unanswered = caller.attempt.unanswered;
+  to_earlier = static_cast<uint32_t>(caller.attempt.number - caller.attempt.earlier);
 }
 
 PeerReply PeerReply::Error(std::string_view text) {
@@ -300,8 +353,7 @@ std::string PeerReply::TakeBytes() {
   CHECK(HasItsParts(request));
   std::string out;
   out.reserve(request.MemoryBytes());
-  out.push_back(request.losses == 0 ? static_cast<char>(kVersion) : kWithLosses);
-  if (request.losses != 0) AppendVarint(&out, request.losses);
+  AppendVersionAndSender(&out, request);
   AppendVarint(&out, request.id);
   AppendVarint(&out, request.partition);
   AppendVarint(&out, request.epoch);
@@ -357,7 +409,7 @@ std::string PeerReply::TakeBytes() {
 
 Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
   ByteReader reader(bytes);
-  RETURN_IF_ERROR(ReadVersionAndLosses(&reader, request));
+  RETURN_IF_ERROR(ReadVersionAndSender(&reader, request));
   uint8_t type;
   uint8_t flags;
   uint64_t waited_ms;
@@ -406,9 +458,8 @@ Status DecodeSeries(std::string_view bytes, std::vector<PeerRequest>* requests) 
     if (!reader.ReadLengthPrefixed(&one)) return Bad("series");
     PeerRequest& request = requests->emplace_back();
     RETURN_IF_ERROR(DecodePeerRequest(one, &request));
-    if (!RunsCommands(request) || request.partition != requests->front().partition) {
-      return Bad("series");
-    }
+    const bool is_apart = request.origin == 0 && request.partition != requests->front().partition;
+    if (!RunsCommands(request) || is_apart) return Bad("series");
   } while (!reader.empty());
   return Status::Ok();
 }
@@ -421,9 +472,10 @@ std::string EncodePeerReply(const PeerReply& reply) {
   out.push_back(static_cast<char>(kVersion));
   AppendVarint(&out, reply.id);
   out.push_back(static_cast<char>(reply.outcome));
-  out.push_back(
-      static_cast<char>((reply.executed ? kExecuted : 0) | (reply.refused ? kRefused : 0) |
-                        (reply.read_nothing ? kReadNothing : 0) | (reply.asks_ack ? kAsksAck : 0)));
+  out.push_back(static_cast<char>((reply.executed ? kExecuted : 0) |
+                                  (reply.refused ? kRefused : 0) |
+                                  (reply.read_nothing ? kReadNothing : 0) |
+                                  (reply.asks_ack ? kAsksAck : 0) | (reply.is_idle ? kIdle : 0)));
   AppendLengthPrefixed(&out, reply.error);
   AppendVarint(&out, reply.replies.size());
   for (const std::string& one : reply.replies) AppendLengthPrefixed(&out, one);
@@ -441,7 +493,7 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   size_t count;
   if (!reader.ReadVarint(&reply->id) || !reader.ReadByte(&outcome) || outcome < 1 || outcome > 3 ||
       !reader.ReadByte(&flags) ||
-      (flags & ~(kExecuted | kRefused | kReadNothing | kAsksAck)) != 0 ||
+      (flags & ~(kExecuted | kRefused | kReadNothing | kAsksAck | kIdle)) != 0 ||
       !reader.ReadLengthPrefixed(&view) || !ReadCount(&reader, 1, &count)) {
     return Bad("reply");
   }
@@ -450,6 +502,7 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   reply->refused = (flags & kRefused) != 0;
   reply->read_nothing = (flags & kReadNothing) != 0;
   reply->asks_ack = (flags & kAsksAck) != 0;
+  reply->is_idle = (flags & kIdle) != 0;
   reply->error.assign(view);
   reply->replies.clear();
   for (size_t i = 0; i < count; ++i) {
@@ -489,8 +542,14 @@ std::string EncodePeerNotice(const PeerNotice& notice) {
   std::string out;
   out.push_back(static_cast<char>(kVersion));
   out.push_back(static_cast<char>(notice.type));
-  AppendVarint(&out, notice.id);
-  AppendVarint(&out, notice.losses);
+  if (notice.type == PeerNotice::Type::kRecall) {
+    AppendFields(&out, notice.recall);
+  } else if (notice.type == PeerNotice::Type::kNotes) {
+    AppendFields(&out, notice.notes);
+  } else {
+    AppendVarint(&out, notice.id);
+    AppendVarint(&out, notice.losses);
+  }
   return out;
 }
 
@@ -498,12 +557,17 @@ Status DecodePeerNotice(std::string_view bytes, PeerNotice* notice) {
   ByteReader reader(bytes);
   RETURN_IF_ERROR(ReadVersion(&reader, "notice"));
   uint8_t type;
-  if (!reader.ReadByte(&type) || type < 1 || type > 3 || !reader.ReadVarint(&notice->id) ||
-      !reader.ReadVarint(&notice->losses) || !reader.empty()) {
-    return Bad("notice");
-  }
+  if (!reader.ReadByte(&type) || type < 1 || type > 5) return Bad("notice");
   notice->type = static_cast<PeerNotice::Type>(type);
-  return Status::Ok();
+  bool is_read;
+  if (notice->type == PeerNotice::Type::kRecall) {
+    is_read = ReadFields(&reader, &notice->recall);
+  } else if (notice->type == PeerNotice::Type::kNotes) {
+    is_read = ReadFields(&reader, &notice->notes);
+  } else {
+    is_read = reader.ReadVarint(&notice->id) && reader.ReadVarint(&notice->losses);
+  }
+  return is_read && reader.empty() ? Status::Ok() : Bad("notice");
 }
 
 }  // namespace holdfast::engine

@@ -2,7 +2,9 @@
 // Between nodes they are the items kRequest, kReply, kCancel and kNotice of a link
 // (transport/frame.h):
 //
-//   request: u8 version (1; or 3, and varint the sender's losses, not 0),
+//   request: u8 version (1; or 3, and varint the sender's losses, not 0; or 4, and varint those
+//            losses, u64 the origin, not 0, varint unanswered * 2 + asks_notes, and with unanswered
+//            attempts varint to_earlier, not 0),
 //            varint id, partition, epoch, u8 type (+ 128: it has waited,
 //            + 64: a limit for ONCE follows, + 32: the user could do everything, + 16: a term
 //            follows),
@@ -20,10 +22,12 @@
 //   series:  u8 2, then requests as byte strings. It is an item kRequest, too: requests of one
 //            connection, each of which gets a reply (engine/route/delegations.h)
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
-//            4: the script has read nothing, when that was asked, 8: to be acknowledged), error,
+//            4: the script has read nothing, when that was asked, 8: to be acknowledged, 16: idle),
+//            error,
 //            varint count, replies, varint count, varint revisions
 //   cancel:  u8 version (1), varint id, varint partition, u8 mode
-//   notice:  u8 version (1), u8 type, varint id, varint losses
+//   notice:  u8 version (1), u8 type, varint id, varint losses; or instead of these two the
+//            fields of a Recall or a NotesAnswer (base/fields.h)
 //
 // Byte strings have a varint length in front. Every value has exactly one encoding.
 #pragma once
@@ -71,8 +75,12 @@ struct PeerCommand {
 };
 
 struct PeerRequest {
+  // Set in the ids of a series, which are otherwise drawn with those of the router.
+  static constexpr uint64_t kSeriesBit = uint64_t{1} << 62;
+
   uint64_t id = 0;  // increases on a link
   uint32_t partition = 0;
+  uint32_t client_core = 0;  // see Caller; not sent
   // A sender's requests to the partition with the same epoch run under one leadership, in order:
   // once one was refused, all behind it are refused, too.
   uint64_t epoch = 0;
@@ -83,6 +91,9 @@ struct PeerRequest {
   // How often the sender had given up requests to this node (engine/route/senders.h). Only for
   // nodes of protocol kProtocolWithNotices or later.
   uint64_t losses = 0;
+  // Not 0: the request is a named attempt; see attempt(). Only in a cluster of version
+  // kProtocolWithNotes or later.
+  uint64_t origin = 0;
   std::shared_ptr<const Sender> sender;  // not sent: set by the receiver; null: this node
   PeerRequestType type = PeerRequestType::kCommand;
   bool no_touch = false;
@@ -91,6 +102,10 @@ struct PeerRequest {
   // then (MarkOf). Only for nodes of protocol kProtocolWithDoubt or later.
   bool in_doubt = false;
   bool has_waited = false;  // see Caller. Only for nodes of protocol kProtocolWithWaited or later
+  // With an origin: see NamedAttempt. The earlier attempt's number is this one's less `to_earlier`.
+  bool asks_notes = false;
+  uint16_t unanswered = 0;
+  uint32_t to_earlier = 0;
   int protocol = 2;
   int64_t waited_ms = 0;            // a blocking command: how long it has waited elsewhere already
   uint64_t functions_revision = 0;  // see Caller
@@ -111,13 +126,19 @@ struct PeerRequest {
   std::optional<OnceLimit> once_limit;
   std::string address;  // of the client, for the slow log
   std::string name;
-  uint64_t client = 0;  // see Caller; these three don't leave the node
+  uint64_t client = 0;  // see Caller; these two don't leave the node
   uint64_t link = 0;
-  uint32_t client_core = 0;
   std::vector<PeerCommand> commands;      // kCommand: exactly one
   std::vector<WatchedKey> watched;        // of one partition: that of the request
   std::shared_ptr<const TxnMessage> txn;  // for kDistributed
 
+  uint64_t number() const { return id & ~kSeriesBit; }
+  NamedAttempt attempt() const {
+    return {origin, number(), term, partition, asks_notes, unanswered, number() - to_earlier};
+  }
+  // Whether the effects in its partitions' logs are all that it does, so that a log can tell
+  // whether it has run. REQUIRES: its commands have their rows.
+  bool ActsOnlyInLogs() const;
   bool IsOutdatedIn(uint64_t present_term) const { return term != 0 && term < present_term; }
   bool IsCommand() const {
     return type == PeerRequestType::kCommand || type == PeerRequestType::kMultiPartitionCommand;
@@ -156,6 +177,7 @@ struct PeerReply {
   // The sender of the request answers with a notice kReceived. Only for nodes of protocol
   // kProtocolWithNotices or later.
   bool asks_ack = false;
+  bool is_idle = false;  // the request is a named attempt, has changed nothing, and has no note
   std::optional<uint32_t> owed_at;  // not sent: the core whose OwedReplies have it
   int64_t took_ns = 0;              // not sent: what a command has taken on this node
   bool too_long = false;  // not sent: the reply was given up, and the client is to be closed
@@ -197,10 +219,14 @@ struct PeerNotice {
     kReceived = 1,  // the reply to request `id` has arrived (PeerReply::asks_ack)
     kEnding = 2,    // the node is about to close the link (engine/route/farewells.h)
     kQuiet = 3,     // the answer: no request is outstanding on the link, and none will follow
+    kRecall = 4,
+    kNotes = 5,  // the answer to a recall that asks
   };
   Type type = Type::kReceived;
   uint64_t id = 0;
   uint64_t losses = 0;  // with kReceived: as in a request, since that one may have been given up
+  Recall recall = {};
+  NotesAnswer notes = {};
 };
 
 // The clients' addresses and names are cut to this length.
@@ -218,7 +244,8 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply);
 Status DecodePeerCancel(std::string_view bytes, PeerCancel* cancel);
 Status DecodePeerNotice(std::string_view bytes, PeerNotice* notice);
 
-// `series` is empty at first. REQUIRES: the requests run commands, and name the same partition.
+// `series` is empty at first. REQUIRES: the requests run commands, and name the same partition
+// unless they are named attempts.
 void AppendToSeries(std::string* series, const PeerRequest& request);
 bool IsSeries(std::string_view bytes);
 // REQUIRES: IsSeries.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bytes.h"
 #include "request/errors.h"
 #include "request/txn_message.h"
 
@@ -19,6 +20,16 @@ std::optional<Attempted> AttemptedInSeries(const PeerReply& reply) {
   return std::nullopt;
 }
 
+bool SaysGateIsLost(const PeerReply& reply, bool blocks) {
+  if (reply.outcome != PeerOutcome::kDone) return AttemptedOf(reply) == Attempted::kUnconfirmed;
+  std::string_view error = reply.error;
+  // A request that was blocked or has started over gets the error as its command's reply.
+  if (reply.replies.size() == 1 && reply.replies[0].starts_with('-')) {
+    error = std::string_view(reply.replies[0]).substr(1, reply.replies[0].size() - 3);
+  }
+  return error == kInDoubt || (blocks && error == kTryAgain);
+}
+
 RetryState::Kind RetryState::Kind::Of(const PeerRequest& request, Args borrowed) {
   Kind kind;
   if (request.txn != nullptr) {
@@ -33,6 +44,7 @@ RetryState::Kind RetryState::Kind::Of(const PeerRequest& request, Args borrowed)
     kind.repeat_for_ms =
         SafeToRepeatMs(*one.command, borrowed.empty() ? one.args.args() : borrowed);
   }
+  kind.is_named = request.origin != 0;
   kind.has_receipt = request.once.has_value();
   if (kind.has_receipt) kind.repeat_for_ms = request.once->keep_ms;
   return kind;
@@ -52,30 +64,50 @@ void RetryState::Begin(int64_t now_ms, PeerRequest* request) {
 
 std::string_view RetryState::End(Attempted how, int64_t now_ms, int64_t since_ms) {
   const bool is_unconfirmed = how == Attempted::kUnconfirmed;
+  was_void_ = how == Attempted::kOutlived || how == Attempted::kRecalled;
+  is_applied_ |= how == Attempted::kApplied;
   // Release 0.2.0 doesn't say that a request has only waited.
   if (how == Attempted::kWaited || (is_unconfirmed && kind_.blocks && kind_.repeat_for_ms == 0)) {
     NoteBlocked();
   } else if (how == Attempted::kCommitLost) {
     Settle();  // the transaction found no receipt. It leaves no mark
     AddDoubt(kind_.has_receipt ? since_ms + kind_.repeat_for_ms : 0, 0);
-  } else if (how == Attempted::kLost || (is_unconfirmed && kind_.writes)) {
-    const bool only_waited =
-        kind_.blocks && (is_unconfirmed || now_ms - attempt_ms_ > kOnlyWaitsMs);
-    has_waited_ |= only_waited;
+  } else if (was_void_) {
+    if (NoteLoss(/*is_unconfirmed=*/false, since_ms)) return {};
+    const bool is_too_often = how == Attempted::kRecalled ? ++recalls_ >= kMostRecalls
+                                                          : std::exchange(has_lost_leader_, true);
+    if (is_too_often) return Refusal(kLeadersLost);
+  } else if (how == Attempted::kLost || how == Attempted::kApplied ||
+             (is_unconfirmed && kind_.writes)) {
+    const bool only_waited = NoteLoss(is_unconfirmed, now_ms);
     if (kind_.blocks && since_ms - attempt_ms_ > kSettlesMs) Settle();
     AddDoubt(attempt_ms_ + kind_.repeat_for_ms, kind_.blocks ? since_ms + kAskAgainMs : 0);
-    RenewDeadline();
     // The request may be what ends one leader after the other.
     if (std::exchange(has_lost_leader_, true) && !only_waited) return Refusal(kLeadersLost);
   }
-  return MayBegin(now_ms) ? std::string_view() : kInDoubt;
+  return MayBegin(now_ms) ? std::string_view() : Doubt();
 }
+
+bool RetryState::NoteLoss(bool is_unconfirmed, int64_t ended_ms) {
+  const bool only_waited =
+      kind_.blocks && (is_unconfirmed || ended_ms - attempt_ms_ > kOnlyWaitsMs);
+  has_waited_ |= only_waited;
+  RenewDeadline();
+  return only_waited;
+}
+
+std::string_view RetryState::Doubt() const { return is_applied_ ? kInDoubtButApplied : kInDoubt; }
 
 void RetryState::NoteBlocked() {
   Settle();
   has_waited_ = true;
   has_lost_leader_ = false;
   RenewDeadline();
+}
+
+void RetryState::ExpectDigest(std::string_view digest) {
+  // The first one stands for the run that had its place in the connection's order.
+  if (digest_ == 0 && digest.size() == sizeof digest_) digest_ = LoadFixed64(digest.data());
 }
 
 void RetryState::Settle() {
@@ -95,10 +127,14 @@ bool RetryState::MayWaitForLeaders(int64_t now_ms, int64_t timeout_ms) {
 }
 
 std::string_view RetryState::Refusal(std::string_view why) const {
-  return may_have_run_ ? kInDoubt : why;
+  return may_have_run_ ? Doubt() : why;
 }
 
 void RetryState::Correct(const PeerRequest& request, PeerReply* reply) const {
+  if (digest_ != 0 && reply->error.empty() &&
+      LoadFixed64(DigestOfReplies(reply->replies).data()) != digest_) {
+    *reply = PeerReply::Error(kOvertaken);
+  }
   if (!may_have_run_) return;
   const bool is_one = request.IsCommand() && reply->error.empty() && reply->replies.size() == 1;
   const std::string_view bytes = is_one ? reply->replies[0] : std::string_view();
@@ -109,7 +145,7 @@ void RetryState::Correct(const PeerRequest& request, PeerReply* reply) const {
                           error.starts_with("ONCEFULL ");
   const bool is_ambiguous =
       is_one && !kind_.has_receipt && MayComeFromFirst(*request.commands[0].command, bytes);
-  if (is_refusal || is_ambiguous) *reply = PeerReply::Error(kInDoubt);
+  if (is_refusal || is_ambiguous) *reply = PeerReply::Error(Doubt());
 }
 
 std::string_view LostReply(bool is_write, bool proposed) {
@@ -117,6 +153,8 @@ std::string_view LostReply(bool is_write, bool proposed) {
 }
 
 PeerReply LostAnswer(const RetryState::Kind& kind, bool is_write, bool proposed) {
+  // Even one without effects may have a note, which a later write has taken along.
+  if (kind.is_named) return PeerReply::Back(PeerOutcome::kLostRead);
   const bool may_have_run = is_write && proposed;
   if (may_have_run && kind.repeat_for_ms == 0) return PeerReply::Error(kInDoubt);
   return PeerReply::Back(kind.writes && !may_have_run ? PeerOutcome::kNotLeader

@@ -1,7 +1,8 @@
 // Whether a request may have run, and whether it may run again. All rules that answer INDOUBT to a
 // request on keys are in this file; dispatch/README.md gives their reasons.
 //
-// A write may have run when an attempt ends without an answer. It runs again only while one of two
+// A write may have run when an attempt ends without an answer, unless the log shows that it hasn't
+// (engine/route/verdicts.h). It then runs again only while one of two
 // things keeps it from taking effect twice:
 //
 //     it is repeatable   it has a receipt (ONCE), or names its owner (SafeToRepeatMs)
@@ -29,12 +30,18 @@ enum class Attempted : uint8_t {
   kUnconfirmed,  // it ran, and the leader stepped down before the gate opened
   kLost,         // the leader, or the link to it, vanished
   kCommitLost,   // the commit of its distributed transaction got no answer
+  // ---- A named attempt was lost, and the log has closed it.
+  kOutlived,  // its term or group has ended without a note of it
+  kRecalled,  // its recall is final without a note of it
+  kApplied,   // its note has no reply
 };
 
 // REQUIRES: the reply's outcome isn't kDone, or it is PeerReply::GivenBack.
 Attempted AttemptedOf(const PeerReply& reply);
 // The same for a request of a series (engine/route/delegations.h). Nullopt: the reply is an answer.
 std::optional<Attempted> AttemptedInSeries(const PeerReply& reply);
+// Whether the reply to a request says that its leader stepped down after running it.
+bool SaysGateIsLost(const PeerReply& reply, bool blocks);
 
 class RetryState {
  public:
@@ -45,11 +52,14 @@ class RetryState {
   static constexpr int64_t kSettlesMs = 5000;
   // For how long after a loss leaders may be asked for a mark (partition/wait/served_requests.h).
   static constexpr int64_t kAskAgainMs = 15'000;
+  // A request may be what breaks its links, as one that is too large for them.
+  static constexpr uint8_t kMostRecalls = 10;
 
   struct Kind {
     bool writes = false;
     bool blocks = false;
     bool has_receipt = false;
+    bool is_named = false;      // only at its leader: see request/named_attempt.h
     int64_t repeat_for_ms = 0;  // for how long after an attempt a write is repeatable
 
     // `borrowed`: the command's arguments, if the request doesn't hold them.
@@ -66,6 +76,8 @@ class RetryState {
   int64_t attempt_ms() const { return attempt_ms_; }  // when the last attempt began
   bool has_waited() const { return has_waited_; }     // for keys
   bool may_have_run() const { return may_have_run_; }
+  // Whether the last attempt may have run, but has changed nothing according to the log.
+  bool was_void() const { return was_void_; }
 
   // ---- Attempts.
   bool MayBegin(int64_t now_ms) const {
@@ -78,6 +90,10 @@ class RetryState {
   [[nodiscard]] std::string_view End(Attempted how, int64_t now_ms, int64_t since_ms);
   // Notes that the request waits for keys, which proves that no earlier attempt has served it.
   void NoteBlocked();
+  // Notes that a lost read has run, and the log has this digest of its reply (DigestOfReplies). It
+  // runs again, behind later writes of its connection, and only the same reply will do.
+  void ExpectDigest(std::string_view digest);
+  bool expects_digest() const { return digest_ != 0; }
 
   // ---- The time for which a multi-partition request waits for leaders. It begins at the first
   // call, and anew after a run, a wait for keys or a lost leader.
@@ -91,6 +107,9 @@ class RetryState {
   void Correct(const PeerRequest& request, PeerReply* reply) const;
 
  private:
+  // Notes an attempt whose reply is lost. Returns whether it had only waited for keys.
+  bool NoteLoss(bool is_unconfirmed, int64_t ended_ms);
+  std::string_view Doubt() const;
   void Settle();
   void AddDoubt(int64_t repeat_until_ms, int64_t marks_until_ms);
 
@@ -101,8 +120,12 @@ class RetryState {
   // While may_have_run_: the ends of the two times. 0: an attempt in doubt has no such proof.
   int64_t repeat_until_ms_ = 0;
   int64_t marks_until_ms_ = 0;
+  uint64_t digest_ = 0;  // see ExpectDigest; 0: none
   bool may_have_run_ = false;
+  bool is_applied_ = false;  // it has run for sure, and only its reply is unknown
+  bool was_void_ = false;
   bool has_lost_leader_ = false;
+  uint8_t recalls_ = 0;
   bool has_waited_ = false;
   bool is_settled_ = false;  // the request still carries a doubt that is over, maybe its sender's
 };
@@ -112,7 +135,7 @@ class RetryState {
 // The error that replaces a reply whose gate can't open any more. `proposed`: the entry that it
 // waited for was given to Raft. Otherwise a write never took effect.
 std::string_view LostReply(bool is_write, bool proposed);
-// The same for a request from a router, which gets back what may run again.
+// The same for a request from a router, which gets back what may run again, or asks the log.
 PeerReply LostAnswer(const RetryState::Kind& kind, bool is_write, bool proposed);
 // Whether the request has ONCE, and its reply is an error, which may have left no receipt. If that
 // reply is lost, the sender repeats the request, and it runs.

@@ -166,6 +166,9 @@ class Row {
   constexpr Row& SafeToRepeat(engine::RepeatHandler handler) {
     return Set(command_.safe_to_repeat_ms, handler);
   }
+  constexpr Row& Timeout(engine::TimeoutHandler handler) {
+    return Set(command_.timeout_ms, handler);
+  }
   constexpr Row& InScript(engine::ScriptHandler handler) {
     return Set(command_.in_script, handler);
   }

@@ -67,6 +67,9 @@ class PartitionStanding {
   void NoteTerm(uint64_t known) {
     if (known > term()) term_.store(known);
   }
+  // The term of leader(). It may stay lower than term() at a node that has left the group.
+  uint64_t leader_term() const { return leader_term_.load(); }
+  void NoteLeaderTerm(uint64_t term) { leader_term_.store(term); }
   // The voters' node ids, as of the core's last tick.
   std::vector<uint64_t> voters() const;
   void NoteVoters(const std::vector<uint64_t>& voters);
@@ -81,6 +84,7 @@ class PartitionStanding {
  private:
   std::atomic<uint64_t> leader_{0};
   std::atomic<uint64_t> term_{0};
+  std::atomic<uint64_t> leader_term_{0};
   std::atomic<bool> leads_{false};
   std::atomic<bool> has_copy_{true};
   std::atomic<uint64_t> family_{0};

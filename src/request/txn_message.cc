@@ -32,6 +32,11 @@ size_t TxnMessage::MemoryBytes() const {
   if (const auto* latch = std::get_if<TxnLatch>(&step)) {
     for (const TxnKey& key : latch->keys) bytes += sizeof key + key.name.size();
   }
+  if (const auto* commit = std::get_if<TxnCommit>(&step)) {
+    for (const TxnNote& note : commit->notes) {
+      for (const std::string& reply : note.replies) bytes += reply.size();
+    }
+  }
   return bytes;
 }
 
@@ -39,10 +44,15 @@ void AppendTxnMessage(std::string* out, const TxnMessage& message) {
   AppendFields(out, message);
   const auto* const latch = std::get_if<TxnLatch>(&message.step);
   if (latch != nullptr && latch->more.has_value()) AppendFields(out, *latch->more);
+  const auto* const commit = std::get_if<TxnCommit>(&message.step);
+  if (commit != nullptr && !commit->notes.empty()) AppendFields(out, commit->notes);
 }
 
 bool ReadTxnMessage(ByteReader* in, TxnMessage* message) {
   if (!ReadFields(in, message)) return false;
+  if (auto* const commit = std::get_if<TxnCommit>(&message->step); commit && !in->empty()) {
+    if (!ReadFields(in, &commit->notes) || commit->notes.empty()) return false;
+  }
   if (const data::WriteSet* const write_set = WriteSetIn(*message)) {
     return HaveDatabases(write_set->renewals) && HaveDatabases(write_set->events);
   }

@@ -12,7 +12,7 @@
 // that writes. Steps travel in a PeerRequest and answers in its reply, encoded by base/fields.h:
 // the lists of fields, and the order of the steps in TxnMessage, belong to
 // kProtocolWithDistributedTxns. A `more` follows the rest if there is one, and belongs to
-// kProtocolWithSharedTxns.
+// kProtocolWithSharedTxns. So do the notes of a commit, which belong to kProtocolWithNotes.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +28,7 @@
 #include "data/txn_records.h"
 #include "request/caller.h"
 #include "request/key_part.h"
+#include "request/named_attempt.h"
 
 namespace holdfast::engine {
 
@@ -111,8 +112,19 @@ struct TxnReceipt {
   static auto Fields(auto& self) { return std::tie(self.name, self.keep_ms, self.value); }
 };
 
+// What became of a member that another node has sent to the coordinator as a named attempt.
+struct TxnNote {
+  NamedAttempt attempt;
+  std::vector<std::string> replies;  // empty: they must not be logged
+  bool has_effects = false;
+  bool may_write = false;
+  static auto Fields(auto& self) {
+    return std::tie(self.attempt, self.replies, self.has_effects, self.may_write);
+  }
+};
+
 // Applies the write set and releases the latch. If writes(), the same entry gets the commit record.
-// Answered with kNo if the latch has ended already.
+// Answered with kNo if the latch has ended already, or if one of the attempts is closed.
 struct TxnCommit {
   TxnTicket ticket;
   uint64_t revision = 0;
@@ -123,7 +135,11 @@ struct TxnCommit {
     return std::tie(self.ticket, self.revision, self.write_set, self.receipt, self.prepared);
   }
 
-  bool writes() const { return write_set.changes() || receipt.has_value() || !prepared.empty(); }
+  std::vector<TxnNote> notes = {};  // of attempts whose home is the primary
+
+  bool writes() const {
+    return write_set.changes() || receipt.has_value() || !prepared.empty() || !notes.empty();
+  }
 };
 
 // Applies or drops the intents of these transactions.

@@ -91,8 +91,8 @@ class Server final : private commands::Process {
   // Runs `work` on every core's loop and waits for all.
   void OnEveryCore(const std::function<void(engine::Core&, CoreSide&)>& work);
   void HandOver();
-  // Closes connections at moments when clients wait for nothing.
   void LeaveSentinelSeat();
+  // Closes connections at moments when clients wait for nothing.
   void LetGo();
   // Stops the services, and then the cores. False when a client was left without an answer.
   bool StopEngine();

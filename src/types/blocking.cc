@@ -9,25 +9,32 @@ namespace holdfast::commands {
 using engine::ExecContext;
 using engine::Key;
 
-bool ParseTimeoutSeconds(ExecContext& ctx, size_t i, int64_t* timeout_ms) {
+namespace {
+
+// Returns the error; empty: there is none.
+std::string_view ReadTimeout(std::string_view text, int64_t* timeout_ms) {
   long double seconds;
-  if (!ParseLongDouble(ctx.args[i], &seconds)) {
-    ctx.Error("ERR timeout is not a float or out of range");
-    return false;
-  }
+  if (!ParseLongDouble(text, &seconds)) return "ERR timeout is not a float or out of range";
   const long double ms = std::ceil(seconds * 1000);
   // So that adding it to the present time can't overflow.
   constexpr auto kMost = static_cast<long double>(INT64_MAX / 2);
-  if (ms > kMost) {
-    ctx.Error("ERR timeout is out of range");
-    return false;
-  }
-  if (ms < 0) {
-    ctx.Error("ERR timeout is negative");
-    return false;
-  }
+  if (ms > kMost) return "ERR timeout is out of range";
+  if (ms < 0) return "ERR timeout is negative";
   *timeout_ms = static_cast<int64_t>(ms);
-  return true;
+  return {};
+}
+
+}  // namespace
+
+bool ParseTimeoutSeconds(ExecContext& ctx, size_t i, int64_t* timeout_ms) {
+  const std::string_view error = ReadTimeout(ctx.args[i], timeout_ms);
+  if (!error.empty()) ctx.Error(error);
+  return error.empty();
+}
+
+std::optional<int64_t> TimeoutIn(std::string_view seconds) {
+  int64_t timeout_ms = 0;
+  return ReadTimeout(seconds, &timeout_ms).empty() ? std::optional(timeout_ms) : std::nullopt;
 }
 
 FirstKey FindFirst(ExecContext& ctx, size_t first, size_t end, data::ObjectType type,

@@ -6,6 +6,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
+#include <optional>
 #include <string_view>
 
 #include "partition/context.h"
@@ -15,6 +17,12 @@ namespace holdfast::commands {
 // Reads args[i], seconds with a fraction, as milliseconds, rounded up; 0 = for ever. False, with
 // the error replied, when it is none or too long.
 [[nodiscard]] bool ParseTimeoutSeconds(engine::ExecContext& ctx, size_t i, int64_t* timeout_ms);
+// For Row::Timeout: the same for args[kAt], which counts from the end if it is negative.
+std::optional<int64_t> TimeoutIn(std::string_view seconds);
+template <int kAt>
+std::optional<int64_t> SecondsAt(engine::Args args) {
+  return TimeoutIn(args[static_cast<size_t>(kAt < 0 ? std::ssize(args) + kAt : kAt)]);
+}
 
 struct FirstKey {
   enum class Found : uint8_t { kYes, kNo, kReplied };

@@ -283,17 +283,20 @@ constexpr Row kListMoveRows[] = {
     Row("blpop", Blpop, -3, kWrite | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "2.0.0", "key [key ...] timeout",
         "Takes the head of the first list that has one, or waits", "O(N) for N keys")
-        .Elements(ElementUse::kEnd),
+        .Elements(ElementUse::kEnd)
+        .Timeout(SecondsAt<-1>),
     Row("brpop", Brpop, -3, kWrite | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "2.0.0", "key [key ...] timeout",
         "Takes the tail of the first list that has one, or waits", "O(N) for N keys")
-        .Elements(ElementUse::kEnd),
+        .Elements(ElementUse::kEnd)
+        .Timeout(SecondsAt<-1>),
     Row("blmove", Blmove, 6, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
         "Does LMOVE, and waits while the source is empty", "O(1)")
         .Elements(ElementUse::kEnd)
-        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert))
+        .Timeout(SecondsAt<5>),
     Row("blmovem", Blmovem, -6, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.10.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout [<COUNT count | EXACTLY exactly> "
@@ -301,18 +304,21 @@ constexpr Row kListMoveRows[] = {
         "Does LMOVEM, and waits until the source has enough", "O(N) for N elements moved")
         .Elements(ElementUse::kCountedEnd)
         .Ends(EndsOfMany)
-        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert))
+        .Timeout(SecondsAt<5>),
     Row("brpoplpush", Brpoplpush, 4, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "2.2.0", "source destination timeout",
         "Does RPOPLPUSH, and waits while the source is empty", "O(1)")
         .Elements(ElementUse::kEnd)
-        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert))
+        .Timeout(SecondsAt<3>),
     Row("blmpop", Blmpop, -5, kWrite | kBlocking | kMovableKeys,
         CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
         "Does LMPOP, and waits while all the lists are empty",
         "O(K + N) for K keys and N elements taken")
-        .Elements(ElementUse::kCountedEnd),
+        .Elements(ElementUse::kCountedEnd)
+        .Timeout(SecondsAt<1>),
 };
 
 }  // namespace

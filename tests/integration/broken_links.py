@@ -1,117 +1,18 @@
 #!/usr/bin/env python3
 """Links between nodes that break while requests are under way."""
 
-import contextlib
-import select
 import signal
-import socket
-import threading
 import time
 
+from bystanders import logs_replies
 from distributed_loads import multi
 from harness import PATIENCE, ReplyError, Server, equal, main, ports, test, wait_for
 from nodes import cluster, lead_all, members, node, node_id, raft, voters
+from relay import Relay, behind, follower_and_leader
 from resp import encode
 from slots import key_of
 
 A, B = key_of(0, 4), key_of(1, 4)
-
-
-class Relay:
-    """Stands in front of a node's cluster port."""
-
-    def __init__(self, target: int):
-        self.port, self.target = ports.take(), target
-        self.refuses = False  # new connections
-        self.is_mute = False  # what the node sends is lost
-        self.shuns: Relay | None = None  # connections of the node behind that one end at its hello
-        self.delays: bytes | None = None  # the dialer's side is closed when it sends this, which is kept
-        self._delayed: tuple[socket.socket, bytes] | None = None
-        self._lock = threading.Lock()
-        self._pairs: list[tuple[socket.socket, socket.socket]] = []
-        self._untold: list[socket.socket] = []
-        self._listener = socket.create_server(("127.0.0.1", self.port))
-        threading.Thread(target=self._run, daemon=True).start()
-
-    def cut(self, tells_node: bool) -> None:
-        with self._lock:
-            for near, far in self._pairs:
-                near.close()
-                far.close() if tells_node else self._untold.append(far)
-            self._pairs, self.is_mute = [], False
-
-    def abandon(self) -> None:
-        """The connections stay open, and nothing is passed on any more."""
-        with self._lock:
-            self._untold += [end for pair in self._pairs for end in pair]
-            self._pairs = []
-
-    def deliver_delayed(self) -> None:
-        """Returns when the node has read what was kept, or has closed that connection."""
-        far, data = self._delayed
-        with far, contextlib.suppress(ConnectionError):
-            far.sendall(data)
-            far.shutdown(socket.SHUT_WR)
-            while far.recv(1 << 16):
-                pass
-
-    def _run(self) -> None:
-        while True:
-            sockets = [self._listener, *(end for pair in self._pairs for end in pair)]
-            with contextlib.suppress(OSError, ValueError):  # one was closed meanwhile
-                ready = select.select(sockets, [], [], 0.01)[0]
-                with self._lock:
-                    if self._listener in ready:
-                        self._accept()
-                    self._pairs = [pair for pair in self._pairs if self._pass_on(*pair, ready)]
-
-    def _accept(self) -> None:
-        near = self._listener.accept()[0]
-        if self.refuses:
-            return near.close()
-        pair = (near, socket.create_connection(("127.0.0.1", self.target)))
-        for end in pair:
-            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._pairs.append(pair)
-
-    def _pass_on(self, near: socket.socket, far: socket.socket, ready: list) -> bool:
-        try:
-            for source, sink in ((near, far), (far, near)):
-                if source not in ready:
-                    continue
-                if not (data := source.recv(1 << 16)):
-                    raise OSError("closed")
-                if self.shuns and b"HFHL" in data and b"127.0.0.1:%d" % self.shuns.port in data:
-                    raise OSError("shunned")
-                if source is near and self.delays and self.delays in data:
-                    self.delays, self._delayed = None, (far, data)
-                    near.close()
-                    return False
-                if source is near or not self.is_mute:
-                    sink.sendall(data)
-        except OSError:
-            near.close()
-            far.close()
-            return False
-        return True
-
-
-def behind(relay: Relay, first: Server, **options) -> Server:
-    return Server(cluster_port=relay.target, cluster_secret="secret",
-                  cluster_announce=f"127.0.0.1:{relay.port}",
-                  join=f"127.0.0.1:{first.options['cluster_port']}", **options)  # fmt: skip
-
-
-def follower_and_leader(**options) -> tuple[Server, Server, Relay]:
-    """The others dial the leader of all partitions through the relay."""
-    options = {"partitions": 4, "cores": 1} | options
-    first = node(**options)
-    relay = Relay(ports.take())
-    leader = behind(relay, first, **options)
-    for each in (first, leader, node(first, **options)):
-        wait_for("all vote", lambda each=each: voters(each, 3) and members(each, 3))
-    lead_all(leader, 4)
-    return first, leader, relay
 
 
 @test
@@ -155,30 +56,28 @@ def a_read_isnt_repeated_behind_a_later_write_of_its_connection():
         c.send("ONCE", "id", "DEL", "jobs")
         wait_for("the leader has done both", lambda: other("EXISTS", "jobs") == 0)
         relay.cut(tells_node=True)
-        jobs, deleted = c.read_n(2)
-        assert jobs == [b"one", b"two"] or str(jobs).startswith("TRYAGAIN"), jobs
-        equal(deleted, 1)
+        equal(c.read_n(2), [[b"one", b"two"], 1])
 
 
-def put_in_doubt(c, relay: Relay, requests: list[tuple]) -> None:
-    """Their packet is delayed. The next requests take the link that the leader has dialed."""
+def send_twice(c, relay: Relay, requests: list[tuple]) -> None:
+    """Their first packet is delayed. The node sends them again, by the link that the leader has dialed."""
     wait_for("the follower forwards", lambda: c.ask("MSET", A, "first", B, "first") == "OK")
     relay.refuses, relay.delays = True, b"delayed"
     last = c.pipeline(requests)[-1]
-    assert str(last).startswith("INDOUBT"), last
+    assert last in ("OK", ["OK"]), last
 
 
 def overtake(requests: list[tuple], **options) -> None:
     follower, leader, relay = follower_and_leader(**options)
     with follower.client() as c, leader.client() as other:
-        put_in_doubt(c, relay, requests)
-        wait_for("the next write is done", lambda: c.ask("SET", B, "later") == "OK")
+        send_twice(c, relay, requests)
+        equal([c("SET", A, "later"), c("SET", B, "later")], ["OK", "OK"])
         relay.deliver_delayed()
-        equal(other("MGET", A, B), [b"first", b"later"])
+        equal(other("MGET", A, B), [b"later", b"later"])
 
 
 @test
-def a_write_in_doubt_doesnt_overwrite_a_later_one():
+def a_delayed_write_doesnt_overwrite_a_later_one():
     overtake([("SET", B, "delayed")])
 
 
@@ -198,9 +97,10 @@ def nor_does_it_when_the_leadership_has_left_and_returned():
     follower, relay = node(**options), Relay(ports.take())
     leader, third = behind(relay, follower, **options), node(follower, **options)
     wait_for("all vote", lambda: all(voters(each, 3) and members(each, 3) for each in (follower, leader, third)))
+    logs_replies([follower])
     lead_all(leader, 4)
     with follower.client() as c, leader.client() as other:
-        put_in_doubt(c, relay, [("SET", A, "delayed")])
+        send_twice(c, relay, [("SET", A, "delayed")])
         lead_all(third, 1)
         wait_for("the follower knows that", lambda: raft(follower)["term"] == raft(third)["term"])
         wait_for("the next write is done", lambda: c.ask("SET", A, "later") == "OK")
@@ -218,6 +118,7 @@ def nor_does_it_when_the_later_write_meets_contention():
     # Under contention the leader with the lowest id coordinates.
     (third, _), (leader, relay) = sorted(pairs, key=lambda pair: node_id(pair[0]))
     wait_for("all vote", lambda: all(voters(each, 3) and members(each, 3) for each in (follower, leader, third)))
+    logs_replies([follower])
     lead_all(leader, 4)
     lead_all(third, 1)
     with follower.client() as c, third.client() as rival, leader.client() as other:
@@ -226,7 +127,7 @@ def nor_does_it_when_the_later_write_meets_contention():
                 each.send("MSET", f"{{{A}}}x", 1, f"{{{B}}}x", 1)
             c.read()
             rival.read()
-        put_in_doubt(c, relay, [("SET", B, "delayed")])
+        send_twice(c, relay, [("SET", B, "delayed")])
         wait_for("the next write is done", lambda: c.ask("MSET", A, "later", B, "later") == "OK")
         relay.deliver_delayed()
         equal(other("GET", B), b"later")
@@ -253,9 +154,8 @@ def a_refused_once_isnt_repeated_behind_a_later_write():
         wait_for("the leader has both", lambda: received() >= before + 2)
         other("CONFIG", "SET", "once-max-memory", "1mb")
         relay.cut(tells_node=True)
-        earlier, later = c.read_n(2)
-        assert str(later).startswith("INDOUBT"), later
-        equal(other("LRANGE", A, 0, -1), [] if isinstance(earlier, ReplyError) else [b"earlier"])
+        equal(c.read_n(2), [1, 2])
+        equal(other("LRANGE", A, 0, -1), [b"earlier", b"later"])
 
 
 @test

@@ -133,6 +133,7 @@ def timed_write(c, *request) -> tuple[int, int]:
 
     earlier = now_ms()
     before = wait_for("the next millisecond", lambda: (ms := now_ms()) > earlier and ms)
+    c("PING")  # ends the turn of its loop, for which the server may have read its clock already
     c(*request)
     return before, now_ms()
 

@@ -62,10 +62,7 @@ void World::CheckFlaps() {
   std::erase(followers, leader);
   if (followers.size() < 2) return;
   const raft::NodeId follower = followers[rng_.Below(followers.size())];
-  const auto crashes = [this] {
-    return report_[Count::kProcessCrashes] + report_[Count::kMachineCrashes];
-  };
-  const uint64_t crashes_before = crashes();
+  const uint64_t crashes_before = Crashes();
   for (int flap = 0; flap < 3; ++flap) {
     cut_ = {{leader, follower}, {follower, leader}};
     TellUnreachable(follower, leader);
@@ -73,7 +70,7 @@ void World::CheckFlaps() {
     cut_.clear();
     RunUntil(now_us_ + 100'000);
   }
-  if (crashes() != crashes_before) return;  // by a store's fault that was still to come
+  if (Crashes() != crashes_before) return;  // by a store's fault that was still to come
   const raft::Group& group = At(leader).node()->group(partition);
   if (group.role() == raft::Role::kLeader && group.term() == term) return;
   report_.Violation("the flapping link to node " + std::to_string(follower) + " has deposed node " +

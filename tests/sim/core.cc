@@ -7,6 +7,7 @@
 #include "base/protocol.h"
 #include "node.h"
 #include "partition/txn/workspace.h"
+#include "request/errors.h"
 #include "request_mutants.h"
 #include "sessions.h"
 
@@ -43,6 +44,10 @@ engine::Colocation Core::ColocateLeaders(const std::vector<uint32_t>&, bool requ
 }
 
 void Core::Reply(const engine::Routed& routed, engine::PeerReply&& reply) {
+  if (node_->options().mutant == Mutant::kDigestNotCompared && routed.retry.expects_digest() &&
+      reply.error == engine::kOvertaken && node_->sessions()->Repeat(routed.reply)) {
+    return;
+  }
   node_->sessions()->Answer(routed.reply, reply.TakeBytes());
 }
 
@@ -95,6 +100,7 @@ void Core::OnDialed(raft::NodeId peer, uint64_t link) {
 }
 
 bool Core::Send(uint64_t link, transport::ItemKind kind, std::string_view bytes, uint64_t) {
+  DistortDeparture(node_, kind, bytes);
   node_->options().surroundings->SendOnLink(link, kind,
                                             DistortItem(node_->options().mutant, kind, bytes));
   return true;
@@ -106,7 +112,11 @@ uint16_t Core::ProtocolOf(uint64_t) const { return kProtocolMax; }
 
 engine::PeerCore Core::PeerOf(uint64_t link) const {
   engine::PeerCore peer = node_->options().surroundings->PeerOf(link);
-  if (node_->options().mutant == Mutant::kSendersByLink) peer.run = 0;
+  const Mutant mutant = node_->options().mutant;
+  // The count of losses would refuse most of the attempts that recalls and terms are there for.
+  const bool is_unguarded =
+      mutant == Mutant::kRecallForgotten || mutant == Mutant::kRunsInLaterTerm;
+  if (mutant == Mutant::kSendersByLink || is_unguarded) peer.run = 0;
   return peer;
 }
 

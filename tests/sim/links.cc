@@ -43,7 +43,8 @@ void World::Machine::SendOnLink(uint64_t link, transport::ItemKind kind, std::st
       world_->rng_.Below(1000) < world_->weather_.break_per_mille) {
     // Other mutants are caught without stragglers.
     const Mutant mutant = world_->mutant_;
-    const bool has_stragglers = mutant == Mutant::kNone || mutant == Mutant::kSendersByLink;
+    const bool has_stragglers =
+        mutant == Mutant::kNone || mutant == Mutant::kSendersByLink || IsOfNotes(mutant);
     if (has_stragglers && !wire.is_broken && kind == transport::ItemKind::kRequest &&
         link % 2 == 0) {
       world_->SendStraggler(link, bytes);
@@ -55,15 +56,19 @@ void World::Machine::SendOnLink(uint64_t link, transport::ItemKind kind, std::st
   if (engine::IsSeries(bytes)) ++world_->report_[Count::kSeries];
   world_->SendInTurn(link, wire.ends[0].node == id_ ? 1 : 0,
                      [link, kind, core = wire.core, bytes = std::move(bytes)](Node* node) {
-                       node->forwarding(core).OnItem(link, kind, bytes);
+                       node->forwarding(core).OnItem(link, kind,
+                                                     DistortArrival(node, link, kind, bytes));
                      });
 }
 
 bool World::Machine::PeerLives(uint64_t link) {
   const Wire& wire = world_->wires_[link - 1];
-  const Machine& peer = world_->At(wire.ends[1].node);
-  return world_->has_liveness_ && !wire.is_broken && !world_->AreCut(id_, peer.id_) &&
-         peer.stopped_until_us_ <= world_->now_us_;
+  const bool has_dialed = wire.ends[0].node == id_;
+  const Machine& peer = world_->At(wire.ends[has_dialed ? 1 : 0].node);
+  const bool is_heard = !wire.is_broken && !world_->AreCut(id_, peer.id_) &&
+                        peer.stopped_until_us_ <= world_->now_us_;
+  // Other mutants are caught without waiters that are given back to silent nodes.
+  return has_dialed ? world_->has_liveness_ && is_heard : !world_->has_notes_ || is_heard;
 }
 
 engine::PeerCore World::Machine::PeerOf(uint64_t link) {
@@ -87,7 +92,8 @@ void World::SendStraggler(uint64_t link, std::string request) {
   Wire& wire = wires_[link - 1];
   wire.has_straggler = true;
   const auto arrive = [this, link, core = wire.core, request = std::move(request)](Node* node) {
-    node->forwarding(core).OnItem(link, transport::ItemKind::kRequest, request);
+    constexpr transport::ItemKind kKind = transport::ItemKind::kRequest;
+    node->forwarding(core).OnItem(link, kKind, DistortArrival(node, link, kKind, request));
     CloseEnd(link, 1, node);
   };
   After(1 + Hash64(std::to_string(now_us_), link) % kLatestStragglerUs,

@@ -143,7 +143,12 @@ void World::Machine::FollowPlans() {
     partition->replica()->SetGeography({!view.plans.MayLead(id_), world_->has_standbys()});
     Machine* const leader = world_->Leader(p);
     const bool is_heard = leader != nullptr && !world_->cut_.contains({leader->id(), id_});
-    if (is_heard) node_->map().Get(p).standing->NoteTerm(leader->node()->group(p).term());
+    if (is_heard) {
+      engine::PartitionStanding& standing = *node_->map().Get(p).standing;
+      const uint64_t term = leader->node()->group(p).term();
+      standing.NoteTerm(term);
+      if (!partition->has_copy()) standing.NoteLeaderTerm(term);
+    }
     node_->HearLeader(p, is_heard ? leader->id() : raft::kNoNode);
     AskForCommitStatuses(p, record);
     if (!node_->map().Serves(p)) continue;

@@ -77,6 +77,25 @@ enum class Mutant : uint8_t {
   kLateTransactionRepeated,  // a multi-partition write
   kLateWaiterRepeated,       // a blocking write
 
+  // ---- Notes in the log.
+  kNewsDropped,         // an origin never hears what its log says, and gives up
+  kClosedByElection,    // it repeats an attempt as soon as another leader is elected
+  kGapIgnored,          // a snapshot counts as entries without notes
+  kTermOvertakesNote,   // it hears of the end of a term before the last notes of that term
+  kOriginRepeats,       // it takes the notes of its node's earlier process for its own
+  kVoidRepeatedLate,    // an attempt without a note is repeated behind a later request
+  kRunsInLaterTerm,     // a leader runs an attempt that names an earlier term
+  kRecallNotAwaited,    // an attempt is repeated as soon as its recall is sent
+  kRecallForgotten,     // a leader runs an attempt that comes behind its recall
+  kRecallPassesScript,  // a recall takes effect while a script is suspended
+  kEarlierNotLogged,    // a write doesn't take the earlier replies of its connection along
+  kDigestNotCompared,   // a read that runs again delivers whatever it finds
+  kIdleReplyStands,     // a reply without effects is delivered before the earlier ones
+  kShortNotesCount,     // a node without a copy isn't told that the leader lacks earlier notes
+  kRunsInChild,         // an attempt runs in a child of its home
+  kAbortedNoteCounts,   // a note counts when it is committed, although its part is aborted
+  kMemberNotNoted,      // a common coordinator commits without its members' notes
+
   // ---- Elections after a closed link.
   kPromiseDropped,   // a follower forgets its promise when the leader seems gone
   kFlapBelieved,     // a voter gives up the leader that it hears, because another one has
@@ -137,6 +156,9 @@ enum class Mutant : uint8_t {
 inline bool IsOfRetries(Mutant mutant) {
   return mutant >= Mutant::kLostWriteRepeated && mutant <= Mutant::kLateWaiterRepeated;
 }
+inline bool IsOfNotes(Mutant mutant) {
+  return mutant >= Mutant::kNewsDropped && mutant <= Mutant::kMemberNotNoted;
+}
 inline bool IsOfClosedLinks(Mutant mutant) {
   return mutant >= Mutant::kPromiseDropped && mutant <= Mutant::kTimeoutDeducted;
 }
@@ -145,16 +167,18 @@ inline bool IsOfDrills(Mutant mutant) {
 }
 inline bool IsOfMoves(Mutant mutant) {
   return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kStandbyVotes) ||
-         mutant == Mutant::kChildrenOfFounders || mutant == Mutant::kMergesApart ||
-         IsOfDrills(mutant);
+         mutant == Mutant::kShortNotesCount || mutant == Mutant::kChildrenOfFounders ||
+         mutant == Mutant::kMergesApart || IsOfDrills(mutant);
 }
 inline bool IsOfDistributed(Mutant mutant) {
   return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotLatched) ||
          mutant == Mutant::kSealsWithIntents || mutant == Mutant::kLateTransactionRepeated ||
-         mutant == Mutant::kSharedReceiptsNotAsked || IsOfDrills(mutant);
+         mutant == Mutant::kSharedReceiptsNotAsked || mutant == Mutant::kAbortedNoteCounts ||
+         mutant == Mutant::kMemberNotNoted || IsOfDrills(mutant);
 }
 inline bool IsOfSplits(Mutant mutant) {
-  return mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart;
+  return (mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart) ||
+         mutant == Mutant::kRunsInChild;
 }
 inline bool IsOfRot(Mutant mutant) {
   return mutant >= Mutant::kAppliesWithoutState && mutant <= Mutant::kSnapshotTooOld;

@@ -276,8 +276,7 @@ void World::SendRequests(raft::NodeId node, const std::vector<Request>& requests
     After(1 + rng_.Below(kClientLatencyUs), [this, node, requests, address] {
       Machine& machine = At(node);
       if (machine.node() == nullptr) {
-        if (address.client == HistoryClients::kAddress || address.client == Pipelines::kAddress)
-          return;
+        if (address.client >= Bystanders::kAddress) return;  // only Clients hear of refusals
         After(1 + rng_.Below(kClientLatencyUs), [this, address] { clients_->OnRefused(address); });
         return;
       }
@@ -293,6 +292,7 @@ void World::SendReply(raft::NodeId from, const engine::ReplyAddress& address, st
   After(1 + rng_.Below(kClientLatencyUs), [this, from, address, bytes = std::move(bytes)] {
     if (address.client == HistoryClients::kAddress) return histories_->OnReply(address, bytes);
     if (address.client == Pipelines::kAddress) return pipelines_->OnReply(address, bytes);
+    if (address.client == Bystanders::kAddress) return bystanders_->OnReply(address, bytes);
     clients_->OnReply(address, bytes, from);
   });
 }

@@ -318,6 +318,7 @@ void Node::TurnEnd() {
   turn_end_.clear();
   NoteProposals();
   host_->EndTurn();
+  news_.OnTurnEnd();
 }
 
 void Node::NoteProposals() {
@@ -359,6 +360,10 @@ void Node::Tick() {
     // A node that was removed before the seal hands nothing off, and only hears of the children.
     const bool is_parent = children_->IsHandedOff(p) || map().IsSealed(p);
     if (is_parent) log_->RemoveObsolete({{p, slots_[p].stored}});
+  }
+  for (const Slot& slot : slots_) {
+    const engine::SlotMap::Row* const row = map().Find(slot.partition->id());
+    if (row != nullptr) row->standing->NoteCopy(slot.partition->has_copy());
   }
   if (options_.spreads) PlaceLeaders();
   for (const auto& one : cores_) CoreAt(one->number()).Tick();

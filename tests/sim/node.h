@@ -24,6 +24,7 @@
 #include "engine/route/forwarding.h"
 #include "lineage.h"
 #include "mutants.h"
+#include "note_mutants.h"
 #include "partition/partition.h"
 #include "replica/replay.h"
 #include "replica/replica.h"
@@ -136,6 +137,7 @@ struct NodeOptions {
   bool has_histories = false;     // then they stay apart for a third of the time
   bool runs_distributed = false;  // then for two thirds, and it runs distributed transactions
   bool has_moves = false;  // partitions live on some of the nodes, and plans name their leaders
+  bool has_notes = false;  // false: as in a cluster with a node of 0.4.0
   bool rots = false;       // its stores go bad
 };
 
@@ -231,6 +233,7 @@ class Node final : public engine::PartitionHost {
   void HearLeader(uint32_t number, raft::NodeId id);
   const NodeOptions& options() const { return options_; }
   Disks* disks() { return disks_; }
+  void SetRetryTimeout(int64_t ms) { config_.cluster_retry_timeout_ms = ms; }
   // Executes HISTORY CLOSE. REQUIRES: the partition is ready, and has admitted it.
   engine::ExecResult CloseRevision(engine::Partition* partition, engine::Request request,
                                    std::string* reply);
@@ -287,6 +290,11 @@ class Node final : public engine::PartitionHost {
   void SendTxnMessage(uint32_t to, engine::TxnMessage message,
                       engine::Forwarding::Done done) override;
   void TellWaiting() override { tells_waiting_ = true; }
+  bool AllRead(uint16_t version) const override {
+    return version < kProtocolWithNotes || options_.has_notes;
+  }
+  uint64_t process_name() const override;
+  void TellOrigins(engine::LogNews news) override;
 
   uint64_t step_downs() const { return step_downs_; }
   // As Dump of the partition's memory; what left memory is read from the store. nullopt while the
@@ -363,6 +371,7 @@ class Node final : public engine::PartitionHost {
   bool tells_waiting_ = false;
   std::vector<engine::Partition*> turn_end_;
   std::vector<engine::Partition*> continued_;
+  NewsCarrier news_{this};
   uint64_t step_downs_ = 0;
   uint64_t jobs_handed_over_ = 0;
   mutable uint64_t memory_asked_ = 0;

@@ -68,7 +68,11 @@ void Node::HearLeader(uint32_t number, raft::NodeId id) {
 void Node::PublishStanding(const engine::Partition& of) {
   if (cores_.empty()) return;
   const uint32_t id = of.id();
+  news_.OnStanding(id);
+  map().Get(id).standing->NoteCopy(of.has_copy());
   map().Get(id).standing->NoteTerm(group(id).term());
+  if (!options_.has_moves || of.has_copy())
+    map().Get(id).standing->NoteLeaderTerm(group(id).term());
   map().Get(id).standing->NoteLeader(LeaderOf(id), of.ready());
   const bool loses_watches =
       !of.ready() && map().Serves(id) && !of.passes_watches_on() && !of.is_unstarted();
@@ -121,6 +125,15 @@ void Node::Deliver(const engine::ReplyAddress& address, std::string bytes) {
 
 void Node::Requeue(engine::Partition*, engine::BlockedRequest request) {
   if (sessions_ != nullptr) sessions_->Requeue(std::move(request));
+}
+
+uint64_t Node::process_name() const {
+  const uint64_t seed = mutant_ == Mutant::kOriginRepeats ? options_.id : options_.seed;
+  return engine::ProcessNameOf(Rng(seed).Next());
+}
+
+void Node::TellOrigins(engine::LogNews news) {
+  if (options_.has_notes && !cores_.empty()) news_.Tell(std::move(news));
 }
 
 void Node::RunMultiPartition(engine::PeerRequest request, engine::Forwarding::Done done) {

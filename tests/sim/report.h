@@ -45,7 +45,7 @@ enum class Count : uint8_t {
   kOperationsInDoubt,
   kMultiPartition,  // transactions over several partitions, whatever came of them
   kDistributed,     // entries that carry out distributed ones
-  kShared,          // requests that shared one, counted when their node ends
+  kShared,          // requests that shared one
   kForwarded,
   kSeries,
   kLinksBroken,
@@ -53,6 +53,9 @@ enum class Count : uint8_t {
   kPipelined,
   kPipelinedRefused,
   kPipelinedInDoubt,
+  kLostAnswered,
+  kLostNotApplied,
+  kFailoversUnnoticed,
   kHistories,
   kStatesCompared,
   kClosings,  // rounds of HISTORY CLOSE that all leaders have answered

@@ -17,6 +17,7 @@ struct Request {
   uint32_t db = 0;
   std::vector<Command> commands;
   bool is_multi_partition = false;  // a transaction that may have keys of any partition
+  bool may_be_widened = true;       // it may be run as if it had keys in all partitions
   std::string once;                 // not empty: the id of ONCE
   int64_t keep_ms = engine::kKeepOnceMs;
   uint64_t pause_us = 0;  // between this request and the connection's next one

@@ -89,7 +89,8 @@ void SendDistorted(Mutant mutant, engine::Forwarding* forwarding, uint32_t parti
       latch->more->receipts.size() > 1) {
     latch->more->receipts.resize(1);
   }
-  const auto* const commit = std::get_if<engine::TxnCommit>(&message.step);
+  auto* const commit = std::get_if<engine::TxnCommit>(&message.step);
+  if (mutant == Mutant::kMemberNotNoted && commit != nullptr) commit->notes.clear();
   const bool commits = commit != nullptr && commit->writes();
   const bool prepares = std::holds_alternative<engine::TxnPrepare>(message.step);
   const bool ignores_no = (mutant == Mutant::kReadsNotLatched && commit != nullptr && !commits) ||

@@ -111,7 +111,8 @@ std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& pl
     description.partitions = PartitionsOf(node_->map(), home.host().wide_scripts(), request);
     request.partition = description.partitions.front();
     // So that commands of all kinds run as distributed transactions.
-    if (has_keys && node_->options().runs_distributed && rng_.Chance(1, 4)) {
+    if (has_keys && asked.may_be_widened && node_->options().runs_distributed &&
+        rng_.Chance(1, 4)) {
       description.partitions = node_->map().partition_ids();
     }
   }
@@ -202,16 +203,21 @@ void Sessions::EndWait(const ReplyAddress& place, engine::PeerCancelMode mode) {
 
 // ---- Replies
 
+bool Sessions::Repeat(const ReplyAddress& place) {
+  const auto it = sessions_.find(place.client);
+  if (it == sessions_.end() || it->second.holding_slot != 0) return false;
+  NewOperation(place)->Start();
+  return true;
+}
+
 void Sessions::Answer(const ReplyAddress& place, std::string bytes) {
   CHECK_MSG(!finished_.contains(place.client), "a request is answered twice");
   const auto it = sessions_.find(place.client);
   if (it == sessions_.end()) return;  // the client or link is gone
   Session& session = it->second;
   const Mutant mutant = node_->options().mutant;
-  if (mutant == Mutant::kOvertakenRepeated && bytes.substr(1).starts_with(engine::kOvertaken) &&
-      session.holding_slot == 0) {
-    return NewOperation(place)->Start();
-  }
+  const bool repeats = mutant == Mutant::kOvertakenRepeated || mutant == Mutant::kVoidRepeatedLate;
+  if (repeats && bytes.substr(1).starts_with(engine::kOvertaken) && Repeat(place)) return;
   if (mutant == Mutant::kDoubtAsTryAgain && bytes.starts_with("-INDOUBT")) {
     bytes = PeerReply::Error(engine::kTryAgain).TakeBytes();
   }

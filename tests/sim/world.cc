@@ -6,8 +6,6 @@
 #include "base/hash.h"
 #include "children.h"
 #include "group.h"
-#include "raft/membership.h"
-#include "sessions.h"
 #include "snapshots.h"
 #include "transport/message_codec.h"
 
@@ -15,10 +13,6 @@ namespace holdfast::sim {
 namespace {
 
 constexpr size_t kMostNodes = 7;
-// How long a repaired group may take to converge: snapshots that were given up begin again after
-// ten seconds.
-constexpr uint64_t kConvergeUs = 90'000'000;
-constexpr uint64_t kLookUs = 100'000;
 // The most between two steps of a node for the past of histories.
 constexpr uint64_t kPastStepUs = 100'000;
 constexpr uint64_t kBeginHistoriesUs = 3'000'000;
@@ -46,6 +40,11 @@ bool RunsDistributed(uint64_t seed, Mutant mutant) {
   if (mutant != Mutant::kNone) return IsOfDistributed(mutant);
   return seed % 7 == 0 || (HasMoves(seed, mutant) && seed % 7 < 3) ||
          (HasSplits(seed, mutant) && seed % 7 > 3);
+}
+
+// Sixteen seeds of nineteen. Other mutants are caught without.
+bool HasNotes(uint64_t seed, Mutant mutant) {
+  return mutant == Mutant::kNone ? seed % 19 >= 3 : IsOfNotes(mutant);
 }
 
 }  // namespace
@@ -106,14 +105,7 @@ void World::Machine::Start() {
 
 void World::Machine::Crash(bool machine) {
   Rng& rng = world_->rng_;
-  if (node_ != nullptr) {
-    world_->report_[Count::kShared] += node_->stats()->far_transactions_shared;
-    world_->report_[Count::kStepDowns] += node_->step_downs();
-    if (node_->snapshots() != nullptr) {
-      world_->report_[Count::kSnapshotsSent] += node_->snapshots()->sent();
-      world_->report_[Count::kSnapshotsInstalled] += node_->snapshots()->installed();
-    }
-  }
+  if (node_ != nullptr) world_->CountFor(node_.get());
   ++life_;
   outbox_.clear();
   received_.clear();
@@ -326,6 +318,7 @@ World::World(uint64_t seed, Mutant mutant)
   options.has_histories = HasHistories(seed, mutant);
   options.runs_distributed = RunsDistributed(seed, mutant);
   options.has_moves = moves;
+  options.has_notes = has_notes_ = HasNotes(seed, mutant);
   if (options.runs_distributed) weather_.transfer += 5;  // which takes leaders apart
   MaybeAddRot(&options);
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
@@ -369,7 +362,7 @@ World::World(uint64_t seed, Mutant mutant)
   clients_ = std::make_unique<Clients>(this, clients, rng_.Next(), &report_);
   if (options.has_histories) AddHistories();
   if (moves) AddMoves();
-  if (mutant == Mutant::kNone || IsOfRetries(mutant))
+  if (mutant == Mutant::kNone || IsOfRetries(mutant) || IsOfNotes(mutant))
     AddPipelines(has_lists, options.runs_distributed);
 }
 
@@ -488,10 +481,7 @@ Report World::Run() {
   RunWithDrills();
   if (report_.violation.empty()) Repair();
   for (const auto& machine : machines_) {
-    if (machine->node() == nullptr) continue;
-    report_[Count::kStepDowns] += machine->node()->step_downs();
-    report_[Count::kSnapshotsSent] += machine->node()->snapshots()->sent();
-    report_[Count::kSnapshotsInstalled] += machine->node()->snapshots()->installed();
+    if (machine->node() != nullptr) CountFor(machine->node());
   }
   for (uint32_t p = 0; p < partitions_; ++p) report_[Count::kEntries] += truth_->committed(p);
   report_[Count::kTerms] += truth_->terms();
@@ -545,144 +535,18 @@ void World::AtNode(raft::NodeId node, uint64_t us, std::function<void(Node*)> wh
   At(node).Later(us, std::move(what), Machine::Way::kClients);
 }
 
-// ---- The end
-
-void World::Repair() {
-  repaired_ = true;
-  cut_.clear();
-  snapshot_rate_ = kUnlimited;
-  weather_.bytes_per_second = weather_.break_per_mille = 0;
-  weather_.loss_per_mille = weather_.late_per_mille = weather_.slow_disk_per_mille = 0;
-  // The requests that are left may have to load hundreds of values, one at a time.
-  weather_.persist_us = std::min<uint64_t>(weather_.persist_us, 10'000);
-  clients_->Stop();
-  if (pipelines_ != nullptr) pipelines_->Stop();
-  if (histories_ != nullptr) histories_->Stop();
-  for (const auto& machine : machines_) machine->Repair();
-  if (has_moves()) Gather(AnyNode());  // for the last transaction, which reads all lists
-  const uint64_t deadline_us = now_us_ + kConvergeUs;
-  bool read = false;
-  while (report_.violation.empty()) {
-    RunUntil(now_us_ + kLookUs);
-    if (!report_.violation.empty()) return;
-    const bool done =
-        clients_->idle() && Converged() && (histories_ == nullptr || histories_->ReadEverything());
-    if (done && read && (pipelines_ == nullptr || pipelines_->ReadEverything(LeadersOfRanges())))
-      break;
-    if (done && !read) {
-      clients_->AskEverything();
-      read = true;
-    }
-    if (now_us_ > deadline_us) report_.Violation("does not converge:" + Describe());
-  }
-  if (!report_.violation.empty()) return;
-  for (const auto& machine : machines_) truth_->CompareState(*machine->node());
-  CheckBounds();
-  CheckDigests();
-  if (pipelines_ != nullptr) pipelines_->Check();
-  clients_->Check();
-  if (histories_ != nullptr) histories_->Check(truth_->CheckedPast());
-  if (closes_links_ && report_.violation.empty()) CheckFlaps();
-}
-
-// One leads, and the members have everything, in their stores, too. All requests are answered.
-bool World::Converged() {
-  if (now_us_ <= last_pause_us_) return false;
-  for (const uint32_t p : truth_->map().partition_ids()) {
-    Machine* const leader = Leader(p);
-    if (leader == nullptr || !leader->node()->partition(p)->ready()) return false;
-    const raft::Group& best = leader->node()->group(p);
-    if (best.changing() || best.commit_index() != best.last_index()) return false;
-    // Nothing is left of distributed transactions.
-    const engine::Partition& led = *leader->node()->partition(p);
-    if (led.has_latches() || !led.keyspace().txn_records().commit_records().empty()) return false;
-    for (const auto& machine : machines_) {
-      if (machine->node() == nullptr || machine->node()->HasRequests()) return false;
-      if (!raft::IsMemberOf(best.membership(), machine->id())) continue;
-      engine::Partition* const partition = machine->node()->partition(p);
-      const raft::Group& group = partition->replica()->group();
-      if (group.term() != best.term() || group.membership() != best.membership()) return false;
-      if (group.leader() != leader->id() || group.is_damaged()) return false;
-      if (group.applied_index() != best.last_index()) return false;
-      if (partition->applied_index() != best.last_index()) return false;
-      if (machine->node()->stored_index(p) != best.last_index()) return false;
-      if (!partition->follows() && !partition->ready()) return false;
-    }
-    if (has_moves() && !IsPlaced(p)) return false;
-  }
-  return true;
-}
-
-void World::CheckBounds() {
-  // What is stored, and more than what may be kept for others, is gone from log and memory.
-  constexpr uint64_t kMostFileBytes = 330'000;  // five segments that are filled ahead
-  // A segment is as long as its last frame needs, which may have any number of large entries.
-  const bool files_are_bounded = histories_ == nullptr || !histories_->has_ballast();
-  for (const auto& machine : machines_) {
-    bool member = true;
-    for (const uint32_t p : truth_->map().partition_ids()) {
-      const raft::Group& group = machine->node()->group(p);
-      const raft::Group& best = Leader(p)->node()->group(p);
-      member &= has_moves() || raft::IsMemberOf(best.membership(), machine->id());  // or has left
-      if (!raft::IsMemberOf(best.membership(), machine->id())) continue;
-      const uint64_t limit = machine->node()->options().group.max_retained_bytes + 4000;
-      if (group.log_bytes() > limit) {
-        report_.Violation("node " + std::to_string(machine->id()) + " keeps " +
-                          std::to_string(group.log_bytes()) + " bytes of log in memory");
-      }
-    }
-    // A node that is removed may never hear what became of a parent's last entries. Their files go
-    // with the parent, which is never deleted here.
-    const bool keeps_parent = std::ranges::any_of(lineage_.ids(), [&](uint32_t p) {
-      const raft::Group& group = machine->node()->group(p);
-      return has_moves() && truth_->map().IsSealed(p) &&
-             !machine->node()->partition(p)->is_sealed() &&
-             group.last_index() > group.applied_index();
-    });
-    if (keeps_parent) continue;
-    if (member && files_are_bounded && machine->disks().files.UsedBytes() > kMostFileBytes) {
-      report_.Violation("node " + std::to_string(machine->id()) + " keeps " +
-                        std::to_string(machine->disks().files.UsedBytes()) +
-                        " bytes of log:" + Describe());
-    }
-  }
-}
-
-std::string World::Describe() {
-  std::string text;
-  const auto list = [&text](const char* name, const std::vector<raft::NodeId>& ids) {
-    text += std::string(" ") + name;
-    for (const raft::NodeId id : ids) text += " " + std::to_string(id);
+void World::CountFor(Node* node) {
+  const engine::CoreStats& stats = *node->stats();
+  const auto lost = [&stats](engine::LostWrite verdict) {
+    return stats.lost_writes[static_cast<size_t>(verdict)];
   };
-  for (const auto& machine : machines_) {
-    text += "\n  node " + std::to_string(machine->id());
-    if (machine->node() == nullptr) {
-      text += " is down";
-      continue;
-    }
-    if (machine->node()->HasRequests()) {
-      text += " has requests" + machine->node()->sessions()->Describe();
-    }
-    for (uint32_t p = 0; p < partitions_; ++p) {
-      const engine::Partition* const partition = machine->node()->partition(p);
-      const raft::Group& group = machine->node()->group(p);
-      text +=
-          "\n    group " + std::to_string(p) + ": role " +
-          std::to_string(static_cast<int>(group.role())) + ", term " +
-          std::to_string(group.term()) + ", leader " + std::to_string(group.leader()) + ", log " +
-          std::to_string(group.first_index()) + " to " + std::to_string(group.last_index()) +
-          ", committed " + std::to_string(group.commit_index()) + ", applied " +
-          std::to_string(partition->applied_index()) + ", stored " +
-          std::to_string(machine->node()->stored_index(p)) + (partition->ready() ? ", ready" : "") +
-          (partition->follows() ? ", follows" : "") +
-          (partition->is_sealed() ? ", has ended" : "") + (group.has_left() ? ", has left" : "") +
-          (group.is_damaged() ? ", is damaged" : "") + (group.changing() ? ", changing;" : ";");
-      list("voters", group.membership().voters);
-      list("outgoing", group.membership().outgoing);
-      list("learners", group.membership().learners);
-    }
-  }
-  return text;
+  report_[Count::kLostAnswered] += lost(engine::LostWrite::kAnswered);
+  report_[Count::kLostNotApplied] += lost(engine::LostWrite::kNotApplied);
+  report_[Count::kShared] += stats.far_transactions_shared;
+  report_[Count::kStepDowns] += node->step_downs();
+  if (node->snapshots() == nullptr) return;
+  report_[Count::kSnapshotsSent] += node->snapshots()->sent();
+  report_[Count::kSnapshotsInstalled] += node->snapshots()->installed();
 }
 
 Report RunGroup(uint64_t seed, Mutant mutant) {

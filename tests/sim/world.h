@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
+#include "bystanders.h"
 #include "clients.h"
 #include "cluster/meta/view.h"
 #include "history_clients.h"
@@ -31,6 +32,7 @@
 namespace holdfast::sim {
 
 constexpr uint64_t kViewUs = 100'000;        // at most, mostly, until a node's view is renewed
+constexpr uint64_t kLookUs = 100'000;        // between two looks whether something is over
 constexpr uint64_t kLateViewUs = 3'000'000;  // at most, sometimes
 
 // The clocks of one machine: they run at a rate of their own, and the wall clock jumps.
@@ -136,15 +138,22 @@ class World final : public HistoryClients::Host {
   raft::GroupConfig RandomGroupConfig();
   // Runs events until `until_us`, or something is wrong.
   void RunUntil(uint64_t until_us);
+  // Adds what a node has counted to the report, when it ends or the run does.
+  void CountFor(Node* node);
+  Machine& At(raft::NodeId id) { return *machines_[id - 1]; }
+  Machine& AnyMachine() { return *machines_[rng_.Below(machines_.size())]; }
+  Machine* Leader(uint32_t partition);
+  uint64_t Crashes() const {
+    return report_[Count::kProcessCrashes] + report_[Count::kMachineCrashes];
+  }
+  // REQUIRES: Converged.
+  std::vector<raft::NodeId> LeadersOfRanges();
+
+  // ---- world_end.cc
   void Repair();
   bool Converged();
   void CheckBounds();
   std::string Describe();
-  Machine& At(raft::NodeId id) { return *machines_[id - 1]; }
-  Machine& AnyMachine() { return *machines_[rng_.Below(machines_.size())]; }
-  Machine* Leader(uint32_t partition);
-  // REQUIRES: Converged.
-  std::vector<raft::NodeId> LeadersOfRanges();
 
   // ---- HistoryClients::Host
   uint64_t now_us() const override { return now_us_; }
@@ -191,6 +200,15 @@ class World final : public HistoryClients::Host {
   void NextRejection();
   // REQUIRES: Converged.
   void CheckFlaps();
+
+  // ---- failover.cc
+  // One fault of a leader, which clients at the other nodes must not notice.
+  void CheckFailover();
+  void FailLeader(Machine* leader);
+  // Runs until they have their replies, and Converged. False: something is wrong, or Crashes()
+  // isn't `crashes`.
+  bool RunUntilCalm(uint64_t crashes);
+  uint64_t SnapshotsInstalled();
 
   // ---- liveness.cc
   // All nodes whose processes run show the others that they live.
@@ -273,11 +291,13 @@ class World final : public HistoryClients::Host {
   std::vector<Frame> old_frames_;
   std::deque<cluster::View> views_;  // all that the meta group has known; none in most seeds
   bool has_liveness_ = false;
+  bool has_notes_ = false;     // see NodeOptions
   bool closes_links_ = false;  // otherwise a node that fails only falls silent
   bool repaired_ = false;
   std::unique_ptr<Truth> truth_;
   std::unique_ptr<Clients> clients_;
   std::unique_ptr<Pipelines> pipelines_;       // null for most mutants
+  std::unique_ptr<Bystanders> bystanders_;     // null until CheckFailover
   std::unique_ptr<HistoryClients> histories_;  // null in most seeds
 };
 
@@ -289,6 +309,7 @@ class World::Machine final : public Surroundings {
   raft::NodeId id() const { return id_; }
   // Null while it is down.
   Node* node() { return node_.get(); }
+  const NodeOptions& options() const { return options_; }
   MachineClock& clock() { return clock_; }
   Disks& disks() { return *disks_; }
 

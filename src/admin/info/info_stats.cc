@@ -7,19 +7,24 @@ namespace holdfast::commands {
 namespace {
 
 using engine::CoreStats;
+using engine::LostWrite;
 using engine::RateMeter;
 using engine::SubscriptionKind;
 using enum MetricType;
 
-template <uint64_t RateMeter::Totals::*kMember>
+template <uint64_t RateMeter::Totals::* kMember>
 InfoValue Kbps(const InfoContext& info) {
   return Decimal{static_cast<double>(info.report.rates.*kMember) / 1024};
 }
-template <uint64_t RateMeter::Totals::*kMember>
+template <uint64_t RateMeter::Totals::* kMember>
 InfoValue Rate(const InfoContext& info) {
   return info.report.rates.*kMember;
 }
-template <uint64_t CoreStats::*kMember>
+template <LostWrite kVerdict>
+InfoValue LostWrites(const InfoContext& info) {
+  return info.report.stats.lost_writes[static_cast<size_t>(kVerdict)];
+}
+template <uint64_t CoreStats::* kMember>
 InfoValue Microseconds(const InfoContext& info) {
   return info.report.stats.*kMember / 1000;
 }
@@ -116,6 +121,28 @@ constexpr InfoRow kStats[] = {
     {"forwarded_requests_in_doubt", Stat<&CoreStats::forwarded_in_doubt>, kCounter,
      "holdfast_forwarded_requests_in_doubt_total",
      "Writes that were answered INDOUBT, since the node that had them is gone"},
+    {"lost_writes_answered", LostWrites<LostWrite::kAnswered>, kCounter,
+     "holdfast_lost_writes_answered_total",
+     "Forwarded writes whose reply was lost, and was read from the log"},
+    {"lost_writes_not_applied", LostWrites<LostWrite::kNotApplied>, kCounter,
+     "holdfast_lost_writes_not_applied_total",
+     "Such writes that had changed nothing according to the log, and could be sent again"},
+    {"lost_writes_reply_not_logged", LostWrites<LostWrite::kReplyNotLogged>, kCounter,
+     "holdfast_lost_writes_reply_not_logged_total",
+     "Such writes that were applied, but whose reply was too long for the log or came from a "
+     "database in memory"},
+    {"lost_writes_not_closed", LostWrites<LostWrite::kNotClosed>, kCounter,
+     "holdfast_lost_writes_not_closed_total",
+     "Such writes of which the log couldn't tell within cluster-retry-timeout"},
+    {"lost_writes_log_gap", LostWrites<LostWrite::kLogHasGap>, kCounter,
+     "holdfast_lost_writes_log_gap_total",
+     "Such writes of which the log couldn't tell, since a snapshot had replaced its entries"},
+    {"lost_writes_in_memory", LostWrites<LostWrite::kInMemory>, kCounter,
+     "holdfast_lost_writes_in_memory_total",
+     "Such writes that may have changed keys in a database in memory"},
+    {"lost_writes_unnamed", LostWrites<LostWrite::kUnnamed>, kCounter,
+     "holdfast_lost_writes_unnamed_total",
+     "Such writes for which no reply is logged, as during an upgrade"},
     {"far_transactions", Stat<&CoreStats::far_transactions>, kCounter,
      "holdfast_far_transactions_total",
      "Requests that this node ran on partitions which several nodes lead"},

@@ -11,7 +11,10 @@ void RemoteGroups::Hear(raft::NodeId from, const transport::GroupLiveness& role)
   Leader& leader = leaders_[role.group];
   if (role.leads == 0 || role.leads < leader.term) return;
   leader = {from, role.leads, core_->clock().MonotonicMs()};
-  if (const auto* row = core_->engine().map().Find(role.group)) row->standing->NoteTerm(role.leads);
+  if (const auto* row = core_->engine().map().Find(role.group)) {
+    row->standing->NoteTerm(role.leads);
+    if (!row->standing->has_copy()) row->standing->NoteLeaderTerm(role.leads);
+  }
   core_->HearLeader(core_->FindPartition(role.group), from);
 }
 

@@ -25,9 +25,12 @@ Forwarding::Forwarding(std::unique_ptr<RouteHost> host, PartitionHost* core, uin
       core_(core),
       clock_(core->clock()),
       number_(number),
+      origin_(OriginOf(core->process_name(), number)),
       router_(this),
       txn_queue_(std::make_unique<TxnQueue>(this)),
-      server_(this) {}
+      server_(this) {
+  CHECK(CoreOfOrigin(origin_) == number);
+}
 
 Forwarding::~Forwarding() = default;
 
@@ -90,8 +93,54 @@ Status Forwarding::OnNoticeItem(uint64_t link, std::string_view bytes) {
     case PeerNotice::Type::kQuiet:
       farewells_.OnQuiet(link);
       break;
+    case PeerNotice::Type::kRecall:
+      OnRecall(link, notice.recall);
+      break;
+    case PeerNotice::Type::kNotes:
+      RETURN_IF_ERROR(router_.verdicts().OnAnswer(notice.notes, router_.next_id()));
+      OnVerdicts(notice.notes.home);
+      break;
   }
   return Status::Ok();
+}
+
+void Forwarding::OnRecall(uint64_t link, const Recall& recall) {
+  if (host_->map().Find(recall.home) == nullptr) return;
+  AtPartition(recall.home, [recall, link, core = number_](Forwarding& there) {
+    Partition* const home = there.host().FindPartition(recall.home);
+    std::optional<NotesAnswer> answer =
+        home == nullptr ? std::nullopt : home->notes().TakeRecall(recall);
+    if (!answer.has_value()) return;
+    const PeerNotice notice{.type = PeerNotice::Type::kNotes, .notes = std::move(*answer)};
+    there.AtCore(core, [link, bytes = EncodePeerNotice(notice)](Forwarding& at_link) {
+      // The origin asks again.
+      (void)at_link.Send(link, transport::ItemKind::kNotice, bytes, 0);
+    });
+  });
+}
+
+void Forwarding::OnLogNews(const LogNews& news) {
+  const auto is_open = [this, &news](uint64_t number) {
+    return router_.IsOpen(news.partition, number) || delegations_.IsOpen(number);
+  };
+  router_.verdicts().OnLogNews(news, router_.next_id(), is_open);
+  OnVerdicts(news.partition);
+}
+
+void Forwarding::OnVerdicts(uint32_t partition) {
+  router_.OnVerdicts(partition);
+  delegations_.JudgeLost();
+}
+
+void Forwarding::TellOrigins(LogNews news) {
+  const auto shared = std::make_shared<const LogNews>(std::move(news));
+  for (uint32_t core = 0; core < host_->cores(); ++core) {
+    const auto is_for_core = [core](const data::Note& note) {
+      return CoreOfOrigin(note.origin) == core;
+    };
+    if (!shared->concerns_all_cores() && std::ranges::none_of(shared->notes, is_for_core)) continue;
+    host_->Post(core, [&there = host_->ForwardingOf(core), shared] { there.OnLogNews(*shared); });
+  }
 }
 
 void Forwarding::Tell(uint64_t link, transport::ItemKind kind, std::string bytes, uint64_t client) {
@@ -131,6 +180,8 @@ void Forwarding::LeaderChanged(uint32_t partition, bool leads) {
 
 int64_t Forwarding::Tick() {
   const int64_t wish = router_.Tick();
+  server_.WatchSilentPeers();
+  delegations_.JudgeLost();
   if (!delegations_.WatchFormerLeaders() && !replies_wait_) return wish;
   const int64_t soon_ms = NowMs() + Router::kRetryMs;
   return wish == 0 ? soon_ms : std::min(wish, soon_ms);
@@ -211,7 +262,7 @@ bool Forwarding::owes_replies() const {
 
 void Forwarding::NoteRun(uint64_t client, uint32_t partition, bool writes) {
   if (Pipeline* const pipeline = FindPipeline(client)) {
-    pipeline->last_runs[partition].Note(router_.next_id(), writes);
+    pipeline->lanes[partition].last_run.Note(router_.next_id(), writes);
   }
 }
 
@@ -270,10 +321,10 @@ void Forwarding::HandOver(uint32_t partition, raft::NodeId to, std::string_view 
   request.partition = partition;
   request.type = PeerRequestType::kHandover;
   request.commands.push_back({nullptr, 0, OwnedArgs({&bytes, 1})});
-  auto end = [done = std::move(done)](const std::optional<PeerReply>& reply) mutable {
-    if (reply.has_value()) done();
+  auto end = [done = std::move(done)](const Verdict& ending) mutable {
+    if (ending.reply.has_value()) done();
   };
-  delegations_.SendTo(to, {&request, std::move(end)});
+  delegations_.SendTo(to, {.request = &request, .done = std::move(end)});
 }
 
 std::shared_ptr<Coordinator> Forwarding::NewCoordinator(std::vector<Coordinator::Member> members,
@@ -419,7 +470,9 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
     const std::string connection = origin.Name();
     return partition->queue().Add(connection, to_run_again(), {awaited::Delivery{connection}});
   }
-  const bool is_outdated = request.IsOutdatedIn(partition->leadership().term()) || IsLate(request);
+  const bool is_closed = request.origin != 0 && !partition->notes().MayRun(request.attempt());
+  const bool is_outdated =
+      is_closed || request.IsOutdatedIn(partition->leadership().term()) || IsLate(request);
   const uint64_t period = is_outdated ? 0 : partition->ready_period();
   if (!guard_.Admit(request.sender->id, request.partition, request.epoch, period)) {
     return ReplyToPeer(origin.place, PeerReply::Back(PeerOutcome::kNotLeader));
@@ -522,6 +575,15 @@ void Forwarding::PeerGone(uint64_t caller, const std::vector<WatchedKey>& watche
   }
 }
 
+void Forwarding::PeerSilent(uint64_t caller) {
+  const auto is_of_caller = [caller](const BlockedRequest& one) {
+    return one.address.client == caller;
+  };
+  for (const SlotMap::Row& row : host_->map().all()) {
+    if (Partition* const own = host_->FindPartition(row.id)) own->waits().GiveBack(is_of_caller);
+  }
+}
+
 // ---- RouterHost
 
 int64_t Forwarding::NowMs() const { return clock_.MonotonicMs(); }
@@ -571,6 +633,16 @@ bool Forwarding::PeerLives(uint64_t link) const {
 
 uint64_t Forwarding::AuthorNode() const { return host_->author_node(); }
 
+NotesSource Forwarding::NotesOf(uint32_t partition) const {
+  const SlotMap& map = host_->map();
+  // What changes the meta group's records also acts outside its log.
+  if (partition == map.meta().id || !core_->AllRead(kProtocolWithNotes)) return NotesSource::kNone;
+  const PartitionStanding& standing = *map.Get(partition).standing;
+  // An attempt has to name its leader's term, and no lower one than earlier attempts have.
+  if (standing.leader_term() != standing.term()) return NotesSource::kNone;
+  return standing.has_copy() ? NotesSource::kOwnLog : NotesSource::kLeader;
+}
+
 size_t Forwarding::MaxItemBytes() const { return links_ == nullptr ? 0 : links_->max_item_bytes(); }
 
 void Forwarding::RunHere(std::shared_ptr<Routed> routed) {
@@ -599,9 +671,9 @@ void Forwarding::Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) {
   static_cast<Operation&>(*routed).OnReply(std::move(reply));
 }
 
-LastRun* Forwarding::LastRunOf(const Routed& routed) {
+LaneOrder* Forwarding::OrderOf(const Routed& routed) {
   Pipeline* const pipeline = static_cast<const Operation&>(routed).pipeline();
-  return pipeline == nullptr ? nullptr : &pipeline->last_runs[routed.request.partition];
+  return pipeline == nullptr ? nullptr : &pipeline->lanes[routed.request.partition];
 }
 
 void Forwarding::WakeAt(int64_t at_ms) { host_->WakeAt(at_ms); }

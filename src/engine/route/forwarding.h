@@ -64,6 +64,8 @@ class Forwarding final : public RouterHost {
   // Leads or LeaderOf have changed. On every core. `leads`: what Leads was then, whatever it is
   // now.
   void LeaderChanged(uint32_t partition, bool leads);
+  // See PartitionHost.
+  void TellOrigins(LogNews news);
   // What other nodes' clients have watched in these slots is watched here no more.
   void ForgetWatches(const SlotRange& slots) { server_.ForgetWatches(slots); }
   // The node has another map; a group of this core is gone.
@@ -97,7 +99,7 @@ class Forwarding final : public RouterHost {
   // CLIENT PAUSE has ended.
   void EndPause();
   // A request of the client runs in the partition now, without the router. That has to know,
-  // if it is to repeat an earlier one (RouterHost::LastRunOf).
+  // if it is to repeat an earlier one (RouterHost::OrderOf).
   void NoteRun(uint64_t client, uint32_t partition, bool writes);
 
   // ---- The node's own operations.
@@ -143,6 +145,8 @@ class Forwarding final : public RouterHost {
   // One of the OwedReplies is delivered.
   void OnDelivered(const ReplyAddress& place);
   void PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched);
+  // The node behind that link has fallen silent, and would get nothing that it waits for.
+  void PeerSilent(uint64_t caller);
   void SenderGone(uint64_t sender) { guard_.Forget(sender); }
 
   // ---- RouterHost
@@ -160,11 +164,13 @@ class Forwarding final : public RouterHost {
   uint16_t ProtocolOf(uint64_t link) const override;
   bool PeerLives(uint64_t link) const override;
   uint64_t AuthorNode() const override;
+  uint64_t OwnOrigin() const override { return origin_; }
+  NotesSource NotesOf(uint32_t partition) const override;
   size_t MaxItemBytes() const override;
   void RunHere(std::shared_ptr<Routed> routed) override;
   void Fence(uint32_t partition) override;
   void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) override;
-  LastRun* LastRunOf(const Routed& routed) override;
+  LaneOrder* OrderOf(const Routed& routed) override;
   void WakeAt(int64_t at_ms) override;
   CoreStats* stats() override;
 
@@ -188,6 +194,10 @@ class Forwarding final : public RouterHost {
   std::shared_ptr<Operation> NewOwn(PeerRequest request, Operation::Answer answer);
   // Wraps `done`, so that it is never called from code that is using a partition.
   Operation::Answer InLaterTask(Done done);
+  void OnRecall(uint64_t link, const Recall& recall);
+  void OnLogNews(const LogNews& news);
+  // Ends the lost attempts at this partition that have been closed.
+  void OnVerdicts(uint32_t partition);
   void SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched);
   // On the partition's core: a request from RunHere, and the way of its result to its own core.
   void RunFor(std::shared_ptr<Routed> routed);
@@ -200,6 +210,7 @@ class Forwarding final : public RouterHost {
   PartitionHost* const core_;
   const Clock& clock_;
   const uint32_t number_;
+  const uint64_t origin_;
   absl::node_hash_map<uint64_t, Pipeline> pipelines_;  // by client; none is empty
   PeerLinks* links_ = nullptr;
   Router router_;

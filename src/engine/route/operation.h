@@ -38,6 +38,7 @@
 #include "base/check.h"
 #include "engine/route/operation_state.h"
 #include "engine/route/routed.h"
+#include "engine/route/verdicts.h"
 #include "partition/exec_result.h"
 #include "partition/txn/coordinator.h"
 #include "partition/txn/local_txn.h"
@@ -59,8 +60,8 @@ struct Pipeline {
   static constexpr size_t kMostReplyBytes = size_t{4} << 20;
 
   std::list<std::shared_ptr<Operation>> operations;
-  absl::flat_hash_map<uint32_t, LastRun> last_runs;  // by partition; see RouterHost::LastRunOf
-  uint64_t joined = 0;                               // the number of the newest operation
+  absl::flat_hash_map<uint32_t, LaneOrder> lanes;  // by partition; see RouterHost::OrderOf
+  uint64_t joined = 0;                             // the number of the newest operation
   // The numbers of the last operations that may have run in a series or shared transaction.
   LastRun last_in_series;
 
@@ -272,6 +273,10 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool NamesKeyWithoutLeader() const;
   // Chooses the way of a request that can't run as a local transaction of this node.
   void GoElsewhere();
+  // Whether this node leads the home of this named attempt, in the term that it names.
+  bool IsAtItsHome() const;
+  // Whether this is a named attempt that its home doesn't let run any more. REQUIRES: LockCores.
+  bool IsClosed() const;
   // Looks again in a moment, or refuses the request when its time is up.
   void WaitForLeaders();
   // Goes on when the connection's earlier requests have reached their cores.
@@ -293,8 +298,9 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool YieldsToPipeline();
   // These two return false if the operation has to take another way.
   bool DelegateToLeader();
-  bool Delegate(uint32_t partition, const Series& series);
-  void OnDelegated(std::optional<PeerReply> result);
+  // `runs_there`: the receiver leads all their partitions. Otherwise it coordinates them.
+  bool Delegate(uint32_t partition, const Series& series, bool runs_there);
+  void OnDelegated(Verdict ending);
   // The request may have run, which earlier ones of its series have to know before they try again.
   void NoteRunInSeries();
   bool IsOvertakenInSeries() const;
@@ -365,12 +371,12 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   uint64_t number_ = 0;  // its position among all that have joined the pipeline, from 1 on
 
   // ---- Of a request in a series or shared transaction.
-  std::vector<uint16_t> slots_;     // see Slots
-  size_t most_members_ = SIZE_MAX;  // see Coordinator::Result
-  bool was_queued_ = false;         // it has waited for an earlier operation
-  bool is_paused_ = false;          // it waits for EndPause
-  bool has_yielded_ = false;        // see YieldsToPipeline
-  bool has_delegated_ = false;      // it was the first of a series, which it is only once
+  std::vector<uint16_t> slots_;         // see Slots
+  uint32_t most_members_ = UINT32_MAX;  // see Coordinator::Result
+  bool was_queued_ = false;             // it has waited for an earlier operation
+  bool is_paused_ = false;              // it waits for EndPause
+  bool has_yielded_ = false;            // see YieldsToPipeline
+  bool has_delegated_ = false;          // it was the first of a series, which it is only once
 
   // ---- Of a multi-partition request, and of an operation that is an attempt.
   Args borrowed_;  // the command's arguments during Start; empty: the request has them

@@ -11,6 +11,7 @@
 #include "engine/route/operation.h"
 #include "partition/partition.h"
 #include "partition/run_request.h"
+#include "request/errors.h"
 
 namespace holdfast::engine {
 
@@ -68,7 +69,7 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   }
   LockCores();
   // From here on only this thread uses the partitions. Admit finds out whether they still lead.
-  if (!is_in_key_queues_ && IsLate(request)) {
+  if (IsClosed() || (!is_in_key_queues_ && IsLate(request))) {
     if (may_wait) GiveBack();
     return false;
   }
@@ -299,9 +300,9 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
       self->Retry(Attempted::kNotRun, self->home_.NowMs());
     });
   }
-  // Only Finish can correct a reply for an earlier attempt that may have run.
+  // Only Finish can correct a reply for an earlier attempt.
   const bool may_repeat = result.repeat == Repeat::kAtNextLeader;
-  const bool is_last_word = !may_repeat && !retry.may_have_run();
+  const bool is_last_word = !may_repeat && !retry.may_have_run() && !retry.expects_digest();
   if (is_home && is_last_word && answer_gated_ != nullptr) {
     if (is_answered()) return;
     CHECK(state_ == State::kRunning);
@@ -310,10 +311,12 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
     if (holds_client_) host_.Release(reply.client);
     return;
   }
-  auto take = [self = shared_from_this(), may_repeat, wrote = result.is_write,
-               outcome = OutcomeOf(result, std::move(replies))](std::string_view lost) mutable {
-    const bool is_lost_read = !lost.empty() && !wrote;
-    if (self->is_attempt_ && (may_repeat || is_lost_read)) {
+  PeerReply outcome = OutcomeOf(result, std::move(replies));
+  outcome.is_idle = is_attempt_ && retry.kind().is_named && !result.is_write;
+  auto take = [self = shared_from_this(), may_repeat,
+               outcome = std::move(outcome)](std::string_view lost) mutable {
+    const bool is_void = !lost.empty() && !SaysInDoubt(lost);
+    if (self->is_attempt_ && (may_repeat || is_void)) {
       self->Finish(PeerReply::GivenBack());
     } else if (may_repeat) {
       self->Retry(Attempted::kNotRun, self->home_.NowMs());

@@ -30,6 +30,7 @@ void Operation::AttemptMultiPartition() {
     if (MayBeSuperseded() || (pipeline_ != nullptr && pipeline_->is_broken)) return GiveBack();
   }
   const SlotMap& map = host_.map();
+  if (request.origin != 0 && !IsAtItsHome()) return GiveBack();
   if (!std::ranges::all_of(partition_ids_, [&map](uint32_t id) { return map.Serves(id); })) {
     // One of its partitions has been split or merged.
     if (is_attempt_ && blocks()) return GiveBack();
@@ -94,6 +95,8 @@ void Operation::FindPartitions() {
     partition_ids_ = goes_by_slots ? PartitionsOfSlots(host_.map(), Slots())
                                    : PartitionsOf(host_.map(), host_.wide_scripts(), request);
   }
+  // The home of a named attempt gets its note, even if it has none of its keys.
+  if (request.origin != 0) AddPartitions({request.partition}, &partition_ids_);
   // A partition of this core is added so that the commands can run here. A blocking request gets
   // none, since it would depend on that partition during its whole wait. Nor does a request that
   // gathers its partitions at one node, which would copy it.
@@ -238,13 +241,33 @@ void Operation::GoElsewhere() {
   Submit();
 }
 
+bool Operation::IsAtItsHome() const {
+  const uint32_t id = request.partition;
+  return host_.map().Serves(id) && home_.TermOf(id) == request.term && home_.Leads(id);
+}
+
+bool Operation::IsClosed() const {
+  if (request.origin == 0) return false;
+  const auto home = std::ranges::find(partitions_, request.partition, &Partition::id);
+  CHECK(home != partitions_.end());
+  return !(*home)->notes().MayRun(request.attempt());
+}
+
 void Operation::WaitForLeaders() {
   constexpr uint64_t kLookAgainMs = 5;
   Enter(State::kWaiting);
   if (has_timer_) return;
   // A request that waits for keys has no deadline, as long as its partitions have leaders.
   if (is_in_key_queues_ && AllHaveLeaders()) retry.RenewDeadline();
-  const bool has_time = retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs());
+  bool has_time = retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs());
+  if (!has_time && !is_attempt_ && !is_in_key_queues_) {
+    const Router::Grace grace = home_.router().GraceOf(*this, partition_ids_);
+    if (grace == Router::Grace::kTimesOut) return Finish(TimedOut());
+    if (grace == Router::Grace::kWaitsOn) {
+      retry.RenewDeadline();
+      has_time = retry.MayWaitForLeaders(home_.NowMs(), Router::kAbandonMs);
+    }
+  }
   const bool holds_up_shutdown = home_.core().draining() && !is_in_key_queues_;
   if (has_time && !holds_up_shutdown) {
     has_timer_ = true;

@@ -61,11 +61,11 @@ Operation::Series Operation::SeriesOf(absl::FunctionRef<bool(Operation&)> fits) 
   Series series{shared_from_this()};
   size_t keys = Slots().size();
   size_t size = request.MemoryBytes();
-  size_t most = std::min(most_members_, TxnQueue::kMostMembers);
+  size_t most = std::min<size_t>(most_members_, TxnQueue::kMostMembers);
   for (Operation* next = Next(); next != nullptr && next->MayGoAlong(); next = next->Next()) {
     keys += next->Slots().size();
     size += next->request.MemoryBytes();
-    most = std::min(most, next->most_members_);
+    most = std::min<size_t>(most, next->most_members_);
     const bool is_full =
         series.size() >= most || keys > TxnQueue::kMostKeys || size > TxnQueue::kMostBytes;
     if (is_full || !fits(*next)) break;
@@ -116,10 +116,10 @@ bool Operation::DelegateToLeader() {
   if (YieldsToPipeline()) return true;
   if (Next() == nullptr || !retry.MayBegin(home_.NowMs())) return false;
   const Series series = SeriesOf([leader](Operation& next) { return next.RunsAt(leader); });
-  return series.size() > 1 && Delegate(request.partition, series);
+  return series.size() > 1 && Delegate(request.partition, series, /*runs_there=*/true);
 }
 
-bool Operation::Delegate(uint32_t partition, const Series& series) {
+bool Operation::Delegate(uint32_t partition, const Series& series, bool runs_there) {
   CHECK_MSG(!is_attempt_, "only the client's node sends a request on");
   CHECK(borrowed_.empty() && !has_delegated_);
   const int64_t now_ms = home_.NowMs();
@@ -137,9 +137,14 @@ bool Operation::Delegate(uint32_t partition, const Series& series) {
       size += one->request.MemoryBytes();
     }
     one->BeginAttempt(now_ms);
-    members.push_back({&one->request, [one](std::optional<PeerReply> result) {
-                         one->OnDelegated(std::move(result));
-                       }});
+    // Its home is a partition that the receiver leads.
+    const bool has_several = one->request.IsMultiPartition();
+    const uint32_t home = !runs_there   ? partition
+                          : has_several ? one->partition_ids_.front()
+                                        : one->request.partition;
+    one->is_named = false;
+    members.push_back({&one->request, one.get(), home,
+                       [one](Verdict ending) { one->OnDelegated(std::move(ending)); }});
   }
   const size_t count = members.size();
   has_delegated_ = true;
@@ -152,12 +157,15 @@ bool Operation::Delegate(uint32_t partition, const Series& series) {
   return true;
 }
 
-void Operation::OnDelegated(std::optional<PeerReply> result) {
+void Operation::OnDelegated(Verdict ending) {
   CHECK(state_ == State::kDelegated);
-  const std::optional<Attempted> how =
-      result.has_value() ? AttemptedInSeries(*result) : Attempted::kLost;
+  std::optional<PeerReply>& result = ending.reply;
+  const std::optional<Attempted> how = result.has_value() ? AttemptedInSeries(*result) : ending.how;
   if (how.has_value()) {
-    if (how == Attempted::kLost && writes()) NoteRunInSeries();
+    if (writes() && (how == Attempted::kLost || how == Attempted::kApplied)) {
+      if (!is_named) home_.stats()->CountLostWrite(LostWrite::kUnnamed);
+      NoteRunInSeries();
+    }
     Retry(*how, home_.NowMs());
     if (is_answered() && retry.may_have_run()) ++home_.stats()->forwarded_in_doubt;
     return;
@@ -210,7 +218,7 @@ void Operation::Coordinate() {
   members.reserve(series.size());
   size_t most = TxnQueue::kMostMembers;
   for (const std::shared_ptr<Operation>& one : series) {
-    most = std::min(most, one->most_members_);
+    most = std::min<size_t>(most, one->most_members_);
     members.push_back(one->AsMember());
   }
   home_.txn_queue().Add(std::move(members), most, some_write);
@@ -233,8 +241,14 @@ Operation::Series Operation::SeriesToShare() {
     const bool has_leader = map.OfSlot(slot).standing->leader() != raft::kNoNode;
     return !has_leader || (!needs_stalled && is_stalled(slot));
   };
-  return SeriesOf([&holds_up](Operation& next) {
-    if (next.needs_one_node_ || std::ranges::any_of(next.Slots(), holds_up)) return false;
+  std::optional<uint32_t> home;  // one transaction has only one
+  if (request.origin != 0) home = request.partition;
+  return SeriesOf([&holds_up, &home](Operation& next) {
+    if (next.request.origin != 0 && !home.has_value()) home = next.request.partition;
+    if (next.needs_one_node_ || (next.request.origin != 0 && next.request.partition != home)) {
+      return false;
+    }
+    if (std::ranges::any_of(next.Slots(), holds_up)) return false;
     return next.request.IsMultiPartition() || std::ranges::all_of(next.request.commands, IsLight);
   });
 }
@@ -246,7 +260,7 @@ bool Operation::DelegateToCommonCoordinator(const Series& series) {
   } else if (host_.has_caching_clients()) {
     return false;  // another node wouldn't hold the reply back for them
   }
-  return Delegate(id, series);
+  return Delegate(id, series, /*runs_there=*/false);
 }
 
 Coordinator::Member Operation::AsMember() {
@@ -275,6 +289,11 @@ void Operation::OnCoordinated(Coordinator::Result result) {
   if (result.has_blocked) retry.NoteBlocked();
   switch (result.ending) {
     case Ending::kAnswered:
+      if (result.reply.error == kClusterDown) {
+        const Router::Grace grace = home_.router().GraceOf(*this, partition_ids_);
+        if (grace == Router::Grace::kTimesOut) return Finish(TimedOut());
+        if (grace == Router::Grace::kWaitsOn) return Retry(Attempted::kNotRun, home_.NowMs());
+      }
       if (!host_.has_caching_clients()) return Finish(std::move(result.reply));
       return FinishAfterCaches(std::move(result.reply), std::move(result.changed));
     case Ending::kNeedsOneNode:
@@ -285,13 +304,19 @@ void Operation::OnCoordinated(Coordinator::Result result) {
       // A request that has waited for keys in an earlier attempt goes on waiting.
       if (request.has_waited) retry.RenewDeadline();
       return Retry(Attempted::kNotRun, home_.NowMs());
+    case Ending::kClosed:
+      return Finish(PeerReply::GivenBack());
     case Ending::kTooManyMembers:
       // The limit falls each time, so the request needs neither a pause nor a deadline.
       CHECK(result.most_members > 0 && result.most_members < most_members_);
-      most_members_ = result.most_members;
+      most_members_ = static_cast<uint32_t>(result.most_members);
       Enter(State::kQueued);
       return Wake(home_);
     case Ending::kCommitLost:
+      // The origin of a named attempt asks the log.
+      if (request.origin != 0) {
+        return Finish(PeerReply::Error(LostReply(/*is_write=*/true, /*proposed=*/true)));
+      }
       if (writes()) NoteRunInSeries();
       return Retry(Attempted::kCommitLost, result.commit_ms);
   }

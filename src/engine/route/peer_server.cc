@@ -167,6 +167,8 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
     return Status::Ok();
   }
   TakeOnceLimit(&request);
+  const bool blocks = request.IsCommand() && request.commands[0].command->has(kBlocking);
+  if (blocks) caller->blocked_ms = forwarding_.NowMs();
   // An older node tells only by the time that its XREAD waits already.
   if (request.waited_ms > 0 && links_->ProtocolOf(link) < kProtocolWithWaited) {
     request.has_waited = !request.commands.empty() && !request.commands[0].command->may_write();
@@ -238,6 +240,28 @@ void PeerServer::LinkDown(uint64_t link) {
       there.PeerGone(id, watched);
       if (ends_sender) there.SenderGone(id);
     });
+  }
+}
+
+void PeerServer::WatchSilentPeers() {
+  RouteHost& host = forwarding_.host();
+  std::map<uint64_t, std::map<uint64_t, std::shared_ptr<Operation>>> silent;  // by caller
+  for (auto& [link, caller] : by_link_) {
+    // A request shows that the node lives, too.
+    if (caller.blocked_ms == 0 || forwarding_.NowMs() - caller.blocked_ms < Router::kAbandonMs)
+      continue;
+    const bool has_heartbeats = links_->ProtocolOf(link) >= kProtocolWithNodeHeartbeat;
+    if (!has_heartbeats || forwarding_.PeerLives(link)) continue;
+    caller.blocked_ms = 0;
+    silent.emplace(caller.id, caller.operations);
+  }
+  for (const auto& [id, operations] : silent) {
+    for (const auto& [number, operation] : operations) {
+      if (operation->blocks()) operation->GiveBack();
+    }
+    for (uint32_t i = 0; i < host.cores(); ++i) {
+      host.Post(i, [&there = host.ForwardingOf(i), id = id] { there.PeerSilent(id); });
+    }
   }
 }
 

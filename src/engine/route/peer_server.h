@@ -53,6 +53,9 @@ class PeerServer {
   void Reply(uint64_t caller, uint64_t id, PeerReply&& reply);
   // They are led elsewhere, so their keys aren't watched here any more.
   void ForgetWatches(const SlotRange& slots);
+  // Gives the waiting requests of nodes that have fallen silent back, long before their links go
+  // down. What they are served would be lost. If such a node wakes up, they take their old places.
+  void WatchSilentPeers();
   // Sends what waited for room. True when something still waits.
   bool SendWaiting();
   bool HasCaller(uint64_t caller) const { return !link_of_.empty() && link_of_.contains(caller); }
@@ -74,6 +77,7 @@ class PeerServer {
     absl::flat_hash_map<std::string, uint32_t> watches;
     size_t watch_count = 0;
     std::map<uint64_t, std::shared_ptr<Operation>> operations;  // multi-partition requests, by id
+    int64_t blocked_ms = 0;  // when the last blocking request came; 0: it has none that may wait
   };
 
   Caller* CallerOf(uint64_t link);

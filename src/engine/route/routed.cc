@@ -20,11 +20,12 @@ void Routed::BeginAttempt(int64_t now_ms) {
 }
 
 bool Routed::IsOvertaken(uint64_t place, const LastRun& last) const {
-  // A blocking request has no later one. A write that may have run has its place already.
-  if (blocks() || retry.may_have_run()) return false;
+  // A blocking request has no later one. One that may have run has its place already.
+  if (blocks() || retry.may_have_run() || retry.expects_digest()) return false;
   // A request without commands, such as WATCH, shows no state that a later read could contradict.
   const bool reads = !writes() && !request.commands.empty();
-  return (reads ? last.any : last.write) > place;
+  // Later reads were served behind a void attempt, and would have missed what the next one does.
+  return (reads || retry.was_void() ? last.any : last.write) > place;
 }
 
 std::optional<PeerReply> Routed::OnBack(Attempted how, int64_t now_ms, int64_t since_ms) {
@@ -39,6 +40,12 @@ std::optional<PeerReply> Routed::OnBack(Attempted how, int64_t now_ms, int64_t s
       retry.may_have_run() || (cancel == PeerCancelMode::kTimeout && retry.kind().has_receipt);
   if (needs_leader) return std::nullopt;
   return GiveUp();
+}
+
+PeerReply Routed::TimedOut() const {
+  std::string null;
+  resp::Writer(&null, request.protocol).NullArray();
+  return PeerReply::Bytes(std::move(null));
 }
 
 PeerReply Routed::GiveUp() {

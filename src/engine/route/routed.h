@@ -26,6 +26,18 @@ struct LastRun {
   }
 };
 
+// A connection's requests in one lane, by their ids.
+struct LaneOrder {
+  LastRun last_run;
+  // Of its named attempts: the last ones that have left, and how many have no reply yet.
+  uint64_t last_sent = 0;
+  uint64_t last_sent_write = 0;
+  size_t unanswered = 0;
+  // The first one of that epoch which has come back or was lost.
+  uint64_t returned = 0;
+  uint64_t returned_epoch = 0;
+};
+
 // Belongs to its client's core. While another core runs an attempt, only that one uses `request`.
 struct Routed {
   Routed() = default;
@@ -41,6 +53,8 @@ struct Routed {
   bool has_given_up = false;             // its reply is that of GiveUp
 
   // ---- The router's.
+  bool is_named = false;  // the attempt that it has sent last; see request/named_attempt.h
+  uint32_t attempt_home = 0;
   int64_t deadline_ms = 0;  // held no longer than that; the time that it is outstanding is added
   size_t bytes = 0;         // what it counts in the load of its lane
   uint64_t link = 0;        // where it was sent; 0: nowhere
@@ -48,6 +62,8 @@ struct Routed {
   bool writes() const { return retry.kind().writes; }
   bool blocks() const { return retry.kind().blocks; }
 
+  // The reply of a blocking request whose own timeout has ended.
+  PeerReply TimedOut() const;
   // Notes that an attempt begins; see RetryState::Begin.
   void BeginAttempt(int64_t now_ms);
   // Whether the request has changed nothing so far, and may not run any more: it would run behind a

@@ -36,7 +36,7 @@ void TakeTxnSteps(RoutedRequests* requests, RoutedRequests* steps) {
 
 // ---- Counting
 
-Router::Router(RouterHost* host) : host_(host) {}
+Router::Router(RouterHost* host) : host_(host), verdicts_(host) {}
 Router::~Router() = default;
 
 void Router::Enter(Routed* routed) {
@@ -71,8 +71,9 @@ void Router::CheckInvariants() const {
   size_t busy_lanes = 0;
   for (const auto& [partition, lane] : lanes_) {
     CHECK(lane.busy == lane.IsBusy());
-    CHECK(lane.sent == 0 || (!lane.posted && !lane.fencing));
-    CHECK(lane.sent > 0 || (!lane.over && lane.abandon_at_ms == 0));
+    CHECK(!lane.IsAway() || (!lane.posted && !lane.fencing));
+    CHECK(lane.over ? lane.IsAway() : lane.lost.empty());
+    CHECK(lane.sent > 0 || lane.abandon_at_ms == 0);
     CHECK(lane.back.empty() || lane.over || lane.fencing);
     Lane counted;
     const auto count = [&counted, &load](const Routed& routed) {
@@ -84,6 +85,10 @@ void Router::CheckInvariants() const {
         CHECK(routed->request.partition == partition && routed->link == 0);
         count(*routed);
       }
+    }
+    for (const auto& [id, lost] : lane.lost) {
+      CHECK(lost.routed->request.id == id && lost.routed->is_named && lost.routed->link == 0);
+      count(*lost.routed);
     }
     for (const auto& [id, routed] : sent_) {
       if (routed->request.partition != partition) continue;
@@ -102,6 +107,12 @@ void Router::CheckInvariants() const {
     sent_blocking += lane.sent_blocking;
     if (lane.busy) ++busy_lanes;
   }
+  size_t early_bytes = 0;
+  for (const auto& [earlier, reply] : early_) {
+    CHECK(sent_.contains(earlier) && sent_.contains(reply.id));
+    early_bytes += reply.ReplyBytes();
+  }
+  CHECK(early_bytes_ == early_bytes);
   CHECK(load_ == load && busy_lanes_ == busy_lanes);
   CHECK(sent_.size() == sent && sent_blocking_ == sent_blocking);
 }
@@ -153,7 +164,7 @@ void Router::Submit(std::shared_ptr<Routed> routed) {
 }
 
 void Router::RunHere(Lane* lane, std::shared_ptr<Routed> routed, int64_t now_ms) {
-  CHECK_MSG(lane->sent == 0, "a request would overtake those at another node");
+  CHECK_MSG(!lane->IsAway(), "a request would overtake those at another node");
   lane->posted = true;
   Depart(lane, routed.get(), now_ms);
   host_->RunHere(std::move(routed));
@@ -191,6 +202,9 @@ std::shared_ptr<Routed> Router::TakeSent(uint64_t id) {
   routed->link = 0;
   --lane.sent;
   if (lane.sent == 0) lane.abandon_at_ms = 0;
+  // A request that was sent before its operation joined the pipeline isn't counted there.
+  LaneOrder* const order = routed->is_named ? host_->OrderOf(*routed) : nullptr;
+  if (order != nullptr && order->unanswered > 0) --order->unanswered;
   if (routed->blocks()) {
     CHECK(lane.sent_blocking > 0);
     --lane.sent_blocking;
@@ -236,7 +250,7 @@ void Router::Pump(uint32_t partition) {
     const bool is_sealed = !here && host_->IsSealed(partition);
     if (!here && leader == raft::kNoNode && !is_sealed) break;
     WatchFormerLeader(&lane, leader);
-    if (is_sealed && lane.sent > 0) {
+    if (is_sealed && lane.IsAway()) {
       // They will be refused, and what is outstanding may wait for their transactions' other slots.
       Requests steps;
       TakeTxnSteps(&lane.back, &steps);
@@ -301,7 +315,11 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   front->request.term = front->writes() ? host_->TermOf(front->request.partition) : 0;
   front->request.losses = LossesAt(leader);
   front->request.FitTo(protocol, now_ms, [this] { return host_->WallMs(); });
+  verdicts_.Name(front, link);
+  LaneOrder* const order = front->is_named ? host_->OrderOf(*front) : nullptr;
+  if (order != nullptr) NameEarlier(*order, &front->request);
   const std::string bytes = EncodePeerRequest(front->request);
+  Verdicts::Encoded(front);
   if (bytes.size() > host_->MaxItemBytes()) {
     Refuse(TakeFront(&lane->held), kTooLargeToForward);
     return true;
@@ -311,6 +329,11 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
     return false;
   }
   ++host_->stats()->forwarded_sent;
+  if (order != nullptr) {
+    ++order->unanswered;
+    order->last_sent = front->request.id;
+    if (front->writes()) order->last_sent_write = front->request.id;
+  }
   front->link = link;
   lane->link = link;
   lane->node = leader;
@@ -338,7 +361,7 @@ void Router::TakeBack(std::shared_ptr<Routed> routed, Attempted how) {
   Lane& lane = LaneOf(*routed);
   CHECK(routed->link == 0);
   ++host_->stats()->forwarded_refused;
-  if (lane.sent > 0) {
+  if (lane.IsAway()) {
     lane.over = true;
   } else if (!lane.fencing) {
     BeginFence(routed->request.partition);
@@ -357,20 +380,25 @@ void Router::Fenced(uint32_t partition) {
 }
 
 void Router::NoteExecuted(const Routed& routed) {
-  if (LastRun* const last = host_->LastRunOf(routed))
-    last->Note(routed.request.id, routed.writes());
+  LaneOrder* const order = host_->OrderOf(routed);
+  if (order != nullptr) order->last_run.Note(routed.request.id, routed.writes());
 }
 
 bool Router::IsOvertaken(const Routed& routed) const {
-  const LastRun* const last = host_->LastRunOf(routed);
-  return last != nullptr && routed.IsOvertaken(routed.request.id, *last);
+  const LaneOrder* const order = host_->OrderOf(routed);
+  return order != nullptr && routed.IsOvertaken(routed.request.id, order->last_run);
 }
 
 void Router::BringBack(std::shared_ptr<Routed> routed, Attempted how) {
+  const int64_t since_ms = EndedSinceMs(*routed, host_->NowMs());
+  BringBack(std::move(routed), how, since_ms);
+}
+
+void Router::BringBack(std::shared_ptr<Routed> routed, Attempted how, int64_t since_ms) {
   Lane& lane = LaneOf(*routed);
   CHECK_MSG(lane.over || lane.fencing, "later requests could depart before this one");
   const int64_t now_ms = host_->NowMs();
-  if (auto reply = routed->OnBack(how, now_ms, EndedSinceMs(*routed, now_ms))) {
+  if (auto reply = routed->OnBack(how, now_ms, since_ms)) {
     if (routed->retry.may_have_run() && !routed->has_given_up) ++host_->stats()->forwarded_in_doubt;
     return Finish(std::move(routed), std::move(*reply));
   }
@@ -388,7 +416,7 @@ void Router::BringBack(std::shared_ptr<Routed> routed, Attempted how) {
 }
 
 void Router::NextEpoch(Lane* lane) {
-  CHECK(lane->sent == lane->sent_blocking && !lane->fencing);
+  CHECK(lane->sent == lane->sent_blocking && lane->lost.empty() && !lane->fencing);
   SortById(&lane->back);
   Requests overtaken;
   while (!lane->back.empty()) {
@@ -431,9 +459,11 @@ void Router::LoseAll(uint32_t partition) {
   NoteLoss(lane.node);
   // Answers may submit requests; they wait for the next epoch.
   lane.over = true;
-  for (const uint64_t id : ids) BringBack(TakeSent(id), Attempted::kLost);
+  for (const uint64_t id : ids) (void)TakeEarly(id);
+  for (const uint64_t id : ids) Lose(TakeSent(id), Attempted::kLost);
   CHECK(lane.sent == 0);
-  NextEpoch(&lane);
+  verdicts_.Recall();
+  JudgeLost(&lane);
   Pump(partition);
 }
 
@@ -443,9 +473,32 @@ void Router::OnReply(uint64_t link, PeerReply&& reply) {
   const auto it = sent_.find(reply.id);
   // It was given up, or its client cancelled it.
   if (it == sent_.end() || it->second->link != link) return;
+  if (reply.is_idle && reply.outcome == PeerOutcome::kDone && KeepIfEarly(*it->second, &reply))
+    return;
+  uint64_t id = reply.id;
+  TakeReply(std::move(reply));
+  while (!early_.empty()) {
+    std::optional<PeerReply> next = TakeEarly(id);
+    if (!next.has_value()) return;
+    id = next->id;
+    TakeReply(std::move(*next));
+  }
+}
+
+void Router::TakeReply(PeerReply&& reply) {
   std::shared_ptr<Routed> routed = TakeSent(reply.id);
   const uint32_t partition = routed->request.partition;
   Lane& lane = lanes_.at(partition);
+  const bool is_dropped = reply.is_idle && lane.over && FollowsReturned(*routed);
+  if (routed->is_named && (is_dropped || SaysGateIsLost(reply, routed->blocks()))) {
+    const bool is_unconfirmed = is_dropped || reply.outcome == PeerOutcome::kLostRead;
+    lane.over = true;
+    Lose(std::move(routed), is_unconfirmed ? Attempted::kUnconfirmed : Attempted::kLost);
+    // Its leader has most likely stepped down, and sends more such replies. Tick recalls them all.
+    if (lane.sent == 0) JudgeLost(&lane);
+    return Pump(partition);
+  }
+  verdicts_.Forget(reply.id);
   if (reply.outcome == PeerOutcome::kDone) {
     Finish(std::move(routed), std::move(reply));
   } else {
@@ -456,13 +509,15 @@ void Router::OnReply(uint64_t link, PeerReply&& reply) {
       lane.link_lost = false;
     }
     lane.over = true;
+    NoteReturned(*routed);
     BringBack(std::move(routed), AttemptedOf(reply));
   }
-  if (lane.over && lane.sent == 0) NextEpoch(&lane);
+  if (lane.over && !lane.IsAway()) NextEpoch(&lane);
   lane.held.empty() && lane.back.empty() ? Update(&lane) : Pump(partition);
 }
 
 void Router::LinkUp() {
+  verdicts_.Recall();
   if (busy_lanes_ == 0) return;
   for (auto& [p, lane] : lanes_) {
     if (!lane.busy) continue;
@@ -483,6 +538,13 @@ void Router::LinkDown(uint64_t link) {
 }
 
 void Router::LeaderChanged(uint32_t partition) {
+  const bool is_led = host_->Leads(partition) || host_->LeaderOf(partition) != raft::kNoNode;
+  if (is_led || host_->IsSealed(partition)) {
+    leaderless_since_ms_.erase(partition);
+  } else {
+    leaderless_since_ms_.try_emplace(partition, host_->NowMs());
+  }
+  verdicts_.Recall();
   if (busy(partition)) Pump(partition);
 }
 
@@ -496,6 +558,7 @@ void Router::MapChanged() {
 int64_t Router::Tick() {
   const int64_t now_ms = host_->NowMs();
   NoteAwake(now_ms);
+  verdicts_.Recall();
   if (busy_lanes_ == 0) return 0;
   int64_t next = 0;
   std::vector<uint64_t> again;
@@ -514,9 +577,10 @@ int64_t Router::Tick() {
       lane.abandon_at_ms = 0;
       if (!led_there) LoseAll(p);  // else it is the leader again
     }
+    if (!lane.lost.empty()) JudgeLost(&lane);
     // Not at once: a leader that is leaving gives them back in a moment, and they keep their order.
-    if (lane.over && led_there && lane.sent == lane.sent_blocking && !lane.fencing &&
-        now_ms - lane.back_ms >= kAbandonMs) {
+    if (lane.over && led_there && lane.sent == lane.sent_blocking && lane.lost.empty() &&
+        !lane.fencing && now_ms - lane.back_ms >= kAbandonMs) {
       NextEpoch(&lane);
     }
     Pump(p);
@@ -535,11 +599,21 @@ void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
   Requests overdue;
   Requests kept;
   for (auto& routed : lane.held) {
+    if (is_overdue(routed) && GraceOf(*routed, {&partition, 1}) == Grace::kWaitsOn) {
+      routed->deadline_ms = now_ms + kAbandonMs;
+    }
     (is_overdue(routed) ? overdue : kept).push_back(std::move(routed));
   }
   lane.held = std::move(kept);
   const bool led = host_->Leads(partition) || host_->LeaderOf(partition) != raft::kNoNode;
-  for (auto& routed : overdue) Refuse(std::move(routed), led ? kTryAgain : kClusterDown);
+  for (auto& routed : overdue) {
+    if (GraceOf(*routed, {&partition, 1}) == Grace::kTimesOut) {
+      PeerReply null = routed->TimedOut();
+      Finish(std::move(routed), std::move(null));
+    } else {
+      Refuse(std::move(routed), led ? kTryAgain : kClusterDown);
+    }
+  }
   Update(&lane);
 }
 
@@ -552,7 +626,9 @@ bool Router::AwaitsReplies(uint64_t link) const {
 
 void Router::Drain() {
   draining_ = true;
+  verdicts_.Drain();
   for (auto& [p, lane] : lanes_) {
+    if (!lane.lost.empty()) JudgeLost(&lane);
     for (auto& routed : lane.held) routed->deadline_ms = 0;
     if (lane.busy) AnswerOverdue(p, host_->NowMs());
   }
@@ -577,6 +653,9 @@ bool Router::Cancel(Routed* routed) {
     return true;
   }
   Lane& lane = LaneOf(*routed);
+  // The log has to tell first whether it was served.
+  const auto lost = lane.lost.find(routed->request.id);
+  if (lost != lane.lost.end() && lost->second.routed.get() == routed) return true;
   for (Requests* requests : {&lane.held, &lane.back}) {
     const auto it = std::ranges::find(*requests, routed, &std::shared_ptr<Routed>::get);
     if (it == requests->end()) continue;

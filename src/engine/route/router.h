@@ -4,7 +4,9 @@
 //     Submit ──▶ held ──────────────▶ run here          (this node leads, nothing is outstanding)
 //                 ▲ └──▶ sent to the leader ──▶ answered
 //                 │            │
-//                 └── back ◀───┘  not executed, or a read that couldn't be confirmed
+//                 └── back ◀───┤  not executed, or a read that couldn't be confirmed
+//                       ▲      ▼
+//                       └──── lost ──▶ answered by the log (verdicts.h)
 //
 // Order. A client's requests run in the order in which they came; others may overtake a large one
 // on its way. They are sent without waiting for each other, so a leader that refuses one has to
@@ -27,6 +29,7 @@
 // These rules hold, and are checked:
 // - A lane has requests on their way to a core of this node or at another node, never both.
 // - No request departs while its lane's epoch is over, or a fence is under way.
+// - An epoch doesn't end while one of its attempts is lost.
 // - The outstanding requests of a lane share one link.
 // - The router's counts are the sums of the lanes' counts. Only tests check this (CheckInvariants).
 //
@@ -38,15 +41,26 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "engine/route/routed.h"
+#include "engine/route/verdicts.h"
 #include "partition/stats.h"
 #include "raft/types.h"
 #include "transport/frame.h"
 
 namespace holdfast::engine {
+
+// Where a node would find the notes of its attempts at a partition.
+enum class NotesSource : uint8_t {
+  kNone,  // there would be none, so its attempts have no names
+  kOwnLog,
+  kLeader,
+};
 
 // What a router needs of its core and node.
 class RouterHost {
@@ -77,6 +91,9 @@ class RouterHost {
   virtual bool PeerLives(uint64_t link) const = 0;
   // This node as author of changes; see MarkOf.
   virtual uint64_t AuthorNode() const = 0;
+  // This core's name in the notes of logs.
+  virtual uint64_t OwnOrigin() const = 0;
+  virtual NotesSource NotesOf(uint32_t partition) const = 0;
   // Larger items can't be sent.
   virtual size_t MaxItemBytes() const = 0;
   // Takes the request to its partition on this node, on whatever core, in the order of the calls.
@@ -88,7 +105,7 @@ class RouterHost {
   // The request leaves the router with this reply.
   virtual void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) = 0;
   // That of the request's connection and partition. Null: the request has no connection.
-  virtual LastRun* LastRunOf(const Routed& routed) = 0;
+  virtual LaneOrder* OrderOf(const Routed& routed) = 0;
   // Router::Tick is called at this time at the latest.
   virtual void WakeAt(int64_t at_ms) = 0;
   virtual CoreStats* stats() = 0;
@@ -113,6 +130,11 @@ class Router {
   static constexpr int64_t kAbandonMs = 250;
   // The same at most if it does. Renewals of leases may wait behind it.
   static constexpr int64_t kLatestAnswerMs = 2000;
+  // For so long after a partition has lost its leader, blocking reads and pops get no CLUSTERDOWN,
+  // since any error ends some consumers for good. After that it tells clients to try another node.
+  static constexpr int64_t kGraceMs = 5000;
+  // Of the replies that wait for earlier ones. Further ones don't.
+  static constexpr size_t kMaxEarlyBytes = size_t{16} << 20;
 
   explicit Router(RouterHost* host);
   ~Router();
@@ -149,6 +171,13 @@ class Router {
   // The request may have been executed, which earlier ones of its connection have to know.
   void NoteExecuted(const Routed& routed);
   void OnReply(uint64_t link, PeerReply&& reply);
+  // Ends the partition's lost attempts that verdicts() has closed meanwhile.
+  void OnVerdicts(uint32_t partition);
+  // What a request does that has found no leader of one of these partitions in time.
+  enum class Grace : uint8_t { kNone, kWaitsOn, kTimesOut };
+  Grace GraceOf(const Routed& routed, std::span<const uint32_t> partitions) const;
+  // Whether the attempt is outstanding or lost.
+  bool IsOpen(uint32_t partition, uint64_t id) const;
   // Requests to the node are given up; and how often that has happened (PeerRequest::losses).
   void NoteLoss(raft::NodeId node) { ++losses_[node]; }
   uint64_t LossesAt(raft::NodeId node) const;
@@ -173,6 +202,9 @@ class Router {
   uint64_t epoch(uint32_t partition) const { return Look(partition).epoch; }
   // Above the ids of all requests that have left, and not above that of any later one.
   uint64_t next_id() const { return next_id_; }
+  // Gives out so many ids, for a series. Returns the first.
+  uint64_t TakeIds(size_t count) { return std::exchange(next_id_, next_id_ + count); }
+  Verdicts& verdicts() { return verdicts_; }
   bool busy(uint32_t partition) const { return Look(partition).busy; }
   bool idle() const { return busy_lanes_ == 0; }
   size_t held(uint32_t partition) const { return Look(partition).held.size(); }
@@ -199,6 +231,14 @@ class Router {
     bool operator==(const Load&) const = default;
   };
 
+  // A named attempt whose reply won't come.
+  struct Lost {
+    std::shared_ptr<Routed> routed;
+    Attempted how = Attempted::kLost;  // see Verdicts::Take
+    int64_t noticed_ms = 0;
+    int64_t since_ms = 0;  // see EndedSinceMs
+  };
+
   struct Lane {
     uint64_t epoch = 1;
     bool busy = false;  // IsBusy, as of the last Update
@@ -213,16 +253,19 @@ class Router {
     // came back, to be held again when nothing is outstanding.
     bool over = false;
     Requests back;
-    int64_t back_ms = 0;   // when the last one came
-    bool posted = false;   // RunHere was used in this epoch
-    bool fencing = false;  // a fence behind those requests is under way
-    Load load;             // held, back, and outstanding unless they are blocking
+    int64_t back_ms = 0;            // when the last one came
+    std::map<uint64_t, Lost> lost;  // by id
+    bool posted = false;            // RunHere was used in this epoch
+    bool fencing = false;           // a fence behind those requests is under way
+    Load load;                      // held, back, lost, and outstanding unless they are blocking
     raft::NodeId refused_by = raft::kNoNode;
     int64_t retry_at_ms = 0;    // not before that, unless another node leads
     bool link_lost = false;     // that is because its link went down: a new one ends the pause
     int64_t abandon_at_ms = 0;  // from then on what was sent may be given up; 0: it is waited for
 
     bool IsBusy() const { return load.requests > 0 || sent > 0 || over || fencing; }
+    // Whether another node has requests, or may have.
+    bool IsAway() const { return sent > 0 || !lost.empty(); }
   };
 
   // A lane is made when it gets its first request.
@@ -246,6 +289,8 @@ class Router {
   void Pump(uint32_t partition);
   bool SendFront(Lane* lane, raft::NodeId leader);
   void PassOn(uint32_t partition);
+  // OnReply, for a reply that needn't wait.
+  void TakeReply(PeerReply&& reply);
   void BeginFence(uint32_t partition);
   void NoteAwake(int64_t now_ms);
   // The earliest time at which the attempt may have ended.
@@ -256,8 +301,9 @@ class Router {
   void LoseAll(uint32_t partition);
   // Routed::IsOvertaken, among the connection's requests to this partition.
   bool IsOvertaken(const Routed& routed) const;
-  // Keeps the request for the next epoch, or finishes it.
+  // Keeps the request for the next epoch, or finishes it. `since_ms`: see EndedSinceMs.
   void BringBack(std::shared_ptr<Routed> routed, Attempted how);
+  void BringBack(std::shared_ptr<Routed> routed, Attempted how, int64_t since_ms);
   // The epoch is over and nothing of it is outstanding, but for blocking requests: the next one.
   void NextEpoch(Lane* lane);
   void AnswerOverdue(uint32_t partition, int64_t now_ms);
@@ -267,9 +313,29 @@ class Router {
   bool SendCancel(const Routed& routed);
   void Update(Lane* lane);
 
+  // ---- router_lost.cc
+  static void NameEarlier(const LaneOrder& order, PeerRequest* request);
+  // Takes a reply without effects if it has to wait for an earlier one. Returns whether it has.
+  bool KeepIfEarly(const Routed& routed, PeerReply* reply);
+  // The reply that has waited for this request, if any.
+  std::optional<PeerReply> TakeEarly(uint64_t earlier);
+  // The request has no answer in its epoch; and whether that is so of an earlier one of its
+  // connection.
+  void NoteReturned(const Routed& routed);
+  bool FollowsReturned(const Routed& routed) const;
+  // Takes a request that may have run at another node, and whose reply won't come.
+  void Lose(std::shared_ptr<Routed> routed, Attempted how);
+  // Ends the lost attempts that are closed or overdue, and the epoch when nothing is left of it.
+  void JudgeLost(Lane* lane);
+
   RouterHost* const host_;
   std::map<uint32_t, Lane> lanes_;                               // by partition
   absl::flat_hash_map<uint64_t, std::shared_ptr<Routed>> sent_;  // by id
+  // Replies without effects to requests that are still in sent_, by the id that each waits for.
+  absl::flat_hash_map<uint64_t, PeerReply> early_;
+  size_t early_bytes_ = 0;
+  Verdicts verdicts_;
+  std::map<uint32_t, int64_t> leaderless_since_ms_;  // by partition; only those without one
   absl::flat_hash_map<raft::NodeId, uint64_t> losses_;
   const Lane unused_ = {};
   std::vector<uint64_t> uncancelled_;  // whose cancel has to be sent again, by id

@@ -29,16 +29,20 @@ void TxnQueue::Add(std::vector<Coordinator::Member> members, size_t most_members
   Kind kind{most_members, writes};
   size_t keys = 0;
   size_t bytes = 0;
+  std::optional<uint32_t> home;
   for (const Coordinator::Member& member : members) {
+    if (member.request->origin != 0) home = member.request->partition;
     kind.needs_stalled |= member.Needs(stalled_);
     keys += member.slots.size();
     bytes += member.request->MemoryBytes();
   }
-  const auto last = std::find_if(waiting_.rbegin(), waiting_.rend(),
-                                 [&kind](const Batch& batch) { return batch.kind == kind; });
+  const auto last = std::find_if(waiting_.rbegin(), waiting_.rend(), [&](const Batch& batch) {
+    return batch.kind == kind && (!home || !batch.home || home == batch.home);
+  });
   const bool fits = last != waiting_.rend() && last->HasRoomFor(members.size(), keys, bytes);
   Batch& batch = fits ? *last : waiting_.emplace_back(Batch{kind});
   CHECK(batch.HasRoomFor(members.size(), keys, bytes));
+  if (home.has_value()) batch.home = home;
   batch.keys += keys;
   batch.bytes += bytes;
   for (Coordinator::Member& member : members) {

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "partition/txn/coordinator.h"
@@ -61,6 +62,7 @@ class TxnQueue {
     size_t bytes = 0;
     std::weak_ptr<Coordinator> coordinator = {};  // from its start on
     bool is_stalled = false;
+    std::optional<uint32_t> home = {};  // of the members that are named attempts
 
     bool HasRoomFor(size_t more_members, size_t more_keys, size_t more_bytes) const {
       return members.size() + more_members <= kind.most_members && keys + more_keys <= kMostKeys &&

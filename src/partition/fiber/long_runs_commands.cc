@@ -120,7 +120,9 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   }
   const Request request{postponed->command, postponed->args.args(), postponed->db};
   const Caller& caller = postponed->caller.get();
-  const std::string_view refusal = partition_->WhyRefused({&request, 1}, caller);
+  const bool is_closed = partition_->notes().Refuses(caller.attempt);
+  const std::string_view refusal =
+      is_closed ? kTryAgain : partition_->WhyRefused({&request, 1}, caller);
   // A distributed transaction that was in front of it in the queue has one of its keys. It keeps
   // its place, since later requests of its connection are behind it.
   Latches& latches = partition_->latches();
@@ -146,7 +148,7 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   } else {
     result.executed = false;
     result.refusal = refusal;
-    if (!partition_->ready()) result.repeat = Repeat::kAtNextLeader;
+    if (is_closed || !partition_->ready()) result.repeat = Repeat::kAtNextLeader;
   }
   if (result.suspended) {
     run_->done = std::move(postponed->done);

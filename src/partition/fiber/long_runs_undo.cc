@@ -111,15 +111,17 @@ void LongRuns::RestartOnAll() {
     request.watched.push_back(std::move(one));
   }
   auto answer = [partition = partition_, stays = KeepOpen(), done = std::move(ended->done),
-                 watched = request.watched,
+                 watched = request.watched, attempt = caller.attempt,
                  is_one = !caller.in_transaction](PeerReply reply) mutable {
     if (partition->is_sealed()) watched.clear();  // see PartitionHost::RunMultiPartition
     for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
     if (!done) return;
     ExecResult result;
+    result.is_write = attempt.is_set();  // it may be one, so its origin must not drop the reply
     if (reply.IsGivenBack()) {
       result.refusal = kNotColocated;
-      if (!partition->ready()) result.repeat = Repeat::kAtNextLeader;
+      const bool is_closed = partition->notes().Refuses(attempt);
+      if (is_closed || !partition->ready()) result.repeat = Repeat::kAtNextLeader;
     }
     result.executed = is_one ? result.refusal.empty() : reply.executed && reply.error.empty();
     if (is_one) return done(result, {reply.TakeBytes()});

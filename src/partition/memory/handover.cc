@@ -56,7 +56,9 @@ bool Handover::MayTransfer() {
 }
 
 std::string_view Handover::Send(raft::NodeId to) {
-  if (partition_->runs().runs_alone() && partition_->has_open_changes()) {
+  // Only such a script keeps Partition::BeforeOwnEntry from logging those writes.
+  if ((partition_->runs().runs_alone() && partition_->has_open_changes()) ||
+      partition_->notes().has_unlogged_writes()) {
     return "a script is in the middle of its changes";
   }
   std::optional<std::string> keys = Bytes() <= kMostBytes ? CopyKeys() : std::nullopt;

@@ -78,6 +78,10 @@ void Coordinator::AddMember(const Member& member) {
     if (site.members == jobs_.size()) ++site.members;
   }
   jobs_.push_back({&request, request.MakeCaller()});
+  if (request.origin == 0) return;
+  CHECK(home_.value_or(request.partition) == request.partition);
+  home_ = request.partition;
+  sites_[request.partition];
 }
 
 void Coordinator::AddKey(TxnKey key, const std::optional<KeyPart>& part) {
@@ -277,6 +281,7 @@ void Coordinator::ConcludeWhole() {
   if (whole.command->has(kAudited))
     AuditCommand({whole.command, whole.args.args(), whole.db}, caller_, reply);
   if (!changes || reply[0] == '-') return Confirm();
+  jobs_[0].has_changes = true;
   for (const auto& [partition, site] : sites_) changes_.write_sets[partition];
   // Each partition is asked for its histories by itself.
   changes_.has_histories = true;
@@ -399,8 +404,10 @@ void Coordinator::Conclude(Workspace* workspace) {
     if (write_set.effects.size() > kMostTxnChangeBytes) return EndUndone(Ending::kNeedsOneNode);
     writes |= write_set.changes();
   }
+  // A note keeps an attempt from publishing twice.
+  writes |= home_.has_value() && !changes_.announcements.empty();
   if (writes && !std::exchange(writes_, true)) {
-    // It has found a key expired.
+    // It has published, or has found a key expired.
     for (auto& [partition, site] : sites_) site.state = Site::State::kShort;
     return Latch();
   }
@@ -426,10 +433,11 @@ void Coordinator::Confirm() {
 
 // ---- The commit
 
-// A TxnReceipt has to be in the commit record's entry. Otherwise the best primary is one that all
-// members need, since its loss holds them all up. One that is led here saves an exchange.
+// Notes and a TxnReceipt have to be in the commit record's entry. Otherwise the best primary is one
+// that all members need, since its loss holds them all up. One that is led here saves an exchange.
 uint32_t Coordinator::Primary() const {
   const SlotMap& map = *setting_.map;
+  if (home_.has_value()) return *home_;
   if (!changes_.receipt.empty()) return map.OfSlot(SlotOf(*caller_.once)).id;
   const auto merit = [&](const auto& one) {
     const bool is_here = map.Get(one.first).standing->leads();
@@ -469,6 +477,7 @@ void Coordinator::Commit() {
     CHECK(site.state == Site::State::kPrepared && !site.is_asked);
     commit.prepared.emplace_back(partition, site.answer.index);
   }
+  if (home_.has_value()) commit.notes = NotesOfMembers();
   commit_ms_ = NowMs();
   may_have_committed_ = true;
   Steps steps;
@@ -620,6 +629,11 @@ void Coordinator::Release() {
 }
 
 void Coordinator::EndUndone(Ending ending) {
+  // A named attempt that is closed would abort one transaction after the other.
+  if (ending == Ending::kAborted && home_.has_value() && may_have_committed_) {
+    if (!is_shared()) return GiveBack(Ending::kClosed);
+    return Split([this](size_t member) { return jobs_[member].request->origin != 0; });
+  }
   // Smaller transactions find out which member it is that needs one node.
   if (ending == Ending::kNeedsOneNode && is_shared()) return Split([](size_t) { return false; });
   setting_.node->stats()->far_transactions_undone += jobs_.size();

@@ -16,6 +16,7 @@
 // - While the commit has no answer, no intent is aborted, and no member is told that it hasn't run
 //   unless it has changed nothing.
 // - Each member is told once.
+// - The members that are named attempts have one home. It is the primary, and gets their notes.
 //
 // The thread of the coordinator's core only.
 #pragma once
@@ -57,6 +58,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     kStalled,         // some slots of its batch get no answer (engine/route/txn_queue.h)
     kTooManyMembers,  // it has to run alone, or with fewer others
     kNeedsOneNode,    // it can't run distributed
+    kClosed,          // it is a named attempt, whose home has refused the commit
     kCommitLost,      // the commit got no answer, so it may have been applied
   };
   struct Result {
@@ -194,6 +196,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   void Split(absl::FunctionRef<bool(size_t member)> runs_alone);
   // Ends the transaction after a step has failed.
   void EndShared(const PeerReply& error);
+  std::vector<TxnNote> NotesOfMembers() const;
 
   const TxnSetting setting_;
   Task task_;
@@ -211,6 +214,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   bool needs_room_ = false;
   bool needs_all_ = false;  // see Result::needed
   std::optional<TxnWhole> whole_;
+  std::optional<uint32_t> home_;  // of the members that are named attempts
   // The sessions whose keys were asked for, each with the ticket of its latch at that time.
   std::set<std::pair<uint64_t, TxnTicket>> asked_sessions_;
 

@@ -1,9 +1,11 @@
-// The parts of a Coordinator that keep one member of a shared transaction from harming the others.
+// The parts of a Coordinator that tell its members apart: none may harm the others, and each has a
+// note of its own.
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/check.h"
+#include "partition/reply/notes.h"
 #include "partition/txn/coordinator.h"
 #include "request/errors.h"
 
@@ -125,6 +127,20 @@ void Coordinator::EndShared(const PeerReply& error) {
     if (!needs(task_.members[member])) return Result{.ending = Ending::kAborted};
     return Result{.ending = Ending::kAnswered, .reply = error};
   });
+}
+
+std::vector<TxnNote> Coordinator::NotesOfMembers() const {
+  std::vector<TxnNote> notes;
+  for (const Workspace::Job& job : jobs_) {
+    const PeerRequest& request = *job.request;
+    // An EXEC whose watches have failed fails again.
+    if (request.origin == 0 || !job.reply.executed) continue;
+    notes.push_back({request.attempt(), {}, job.has_changes || job.publishes, job.may_write});
+    const bool is_logged = job.reply.error.empty() && !job.saw_memory &&
+                           job.reply.ReplyBytes() <= Notes::kMostReplyBytes;
+    if (is_logged) notes.back().replies = job.reply.replies;
+  }
+  return notes;
 }
 
 }  // namespace holdfast::engine

@@ -57,6 +57,12 @@ Partition* LocalTxn::Of(uint16_t slot) const {
   return behind == partitions_.begin() ? partitions_.front() : *std::prev(behind);
 }
 
+Partition* LocalTxn::WithId(uint32_t id) const {
+  const auto found = std::ranges::find(partitions_, id, &Partition::id);
+  CHECK_MSG(found != partitions_.end(), "a partition outside the transaction");
+  return *found;
+}
+
 bool LocalTxn::HasAll() const {
   uint32_t next = 0;
   for (const Partition* partition : partitions_) {

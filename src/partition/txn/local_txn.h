@@ -35,6 +35,8 @@ class LocalTxn {
   // The slot's partition. For a slot outside the transaction the result is some other of its
   // partitions, so check Partition::Owns.
   Partition* Of(uint16_t slot) const;
+  // REQUIRES: it is one of the transaction's partitions.
+  Partition* WithId(uint32_t id) const;
   // Whether the transaction has all partitions, and so may use any key.
   bool HasAll() const;
 
@@ -48,6 +50,7 @@ class LocalTxn {
   bool used(const Partition* partition) const { return Find(partition)->used; }
   size_t used_count() const;
   bool changes() const { return changes_; }
+  bool logs() const { return logs_; }
   // The last entry that the request has seen or changed in this partition; 0: none.
   uint64_t SeenIn(const Partition* partition) const { return Find(partition)->seen; }
   void NoteSeen(const Partition* partition, uint64_t index);

@@ -87,7 +87,7 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
   return admission;
 }
 
-void Participant::Take(const TxnMessage& message, Done done) {
+void Participant::Take(const TxnMessage& message, const NamedAttempt& attempt, Done done) {
   const std::string_view refusal = partition_->WhyRefused(0);
   if (!refusal.empty()) return done(PeerReply::Error(refusal));
   partition_->NoteBegin();
@@ -95,10 +95,13 @@ void Participant::Take(const TxnMessage& message, Done done) {
   std::visit([&](const auto& step) { Do(message.id, step, &result); }, message.step);
   const auto* const commit = std::get_if<TxnCommit>(&message.step);
   const bool commits = commit != nullptr && commit->writes();
-  auto reply = std::make_unique<ReplyWaiter>(result.error.empty()
-                                                 ? PeerReply::Bytes(EncodeTxnAnswer(result.answer))
-                                                 : PeerReply::Error(result.error),
-                                             /*is_write=*/commits && result.outcome.wrote,
+  const bool has_committed = commits && result.outcome.wrote;
+  PeerReply answer = result.error.empty() ? PeerReply::Bytes(EncodeTxnAnswer(result.answer))
+                                          : PeerReply::Error(result.error);
+  if (has_committed && attempt.is_set()) {
+    partition_->notes().AddReplies(attempt, answer.replies, result.outcome);
+  }
+  auto reply = std::make_unique<ReplyWaiter>(std::move(answer), /*is_write=*/has_committed,
                                              RetryState::Kind{.writes = commits}, std::move(done));
   const auto waiter = std::holds_alternative<TxnWait>(message.step)
                           ? waiters_.find(message.id.first)
@@ -255,6 +258,16 @@ void Participant::Do(const TxnId& id, const TxnPrepare& prepare, Result* result)
 void Participant::Do(const TxnId& id, const TxnCommit& commit, Result* result) {
   const Latches::Latch* const latch = LatchOf(id, commit.ticket, result);
   if (latch == nullptr) return;
+  Notes& notes = partition_->notes();
+  // A leader doesn't read its own entries, so this node would miss a note for itself.
+  const auto may_run = [this, &notes](const TxnNote& one) {
+    return notes.MayRun(one.attempt) &&
+           ProcessOfOrigin(one.attempt.origin) != host_->process_name();
+  };
+  if (!std::ranges::all_of(commit.notes, may_run)) {
+    result->answer.verdict = TxnAnswer::Verdict::kNo;
+    return;
+  }
   std::optional<data::WriteSet> write_set = Translate(commit.write_set, *latch);
   // Another partition may have refused the command.
   if (latch->is_whole() && !commit.writes()) write_set.emplace();
@@ -279,6 +292,7 @@ void Participant::Do(const TxnId& id, const TxnCommit& commit, Result* result) {
   }
   partition_->PutOwn(data::CommitRecordName(partition_->slots().first, id),
                      data::EncodeCommitRecord(record), host_->NowMs());
+  for (const TxnNote& member : commit.notes) notes.AddMember(member);
   NoteWritten(result);
 }
 

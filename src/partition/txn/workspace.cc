@@ -203,11 +203,13 @@ void Workspace::EndJob(const ExecResult& result, std::vector<std::string> replie
   partition_->ProposeBatch();
   const size_t changes = payloads_.size() + renewals_.size();
   job.has_changes = changes != std::exchange(changes_before_, changes);
+  job.publishes = !partition_->announcements_.empty();
   for (auto& one : std::exchange(partition_->announcements_, {})) {
     announcements_.push_back(std::move(one));
   }
   std::vector<GateQueue::Item> waiting;
   partition_->gates_.TakeAll(&waiting);
+  job.publishes |= !waiting.empty();
   for (GateQueue::Item& item : waiting) announcements_.push_back(std::move(item.waiter));
 }
 
@@ -234,10 +236,14 @@ void Workspace::AnswerTimedOut() {
 }
 
 Workspace::Changes Workspace::TakeChanges() {
+  const auto may_be_primary = [request = jobs_[0].request](uint32_t partition) {
+    return request->origin == 0 || request->partition == partition;
+  };
   Changes changes;
   std::map<uint32_t, data::Author> authors;
   const std::function<Status(const data::Effect&)> take = [&](data::Effect effect) {
-    if (effect.database == data::kReceiptsDatabase && jobs_.size() == 1) {
+    if (effect.database == data::kReceiptsDatabase && jobs_.size() == 1 &&
+        may_be_primary(map_->OfSlot(effect.slot).id)) {
       changes.receipt = effect.value;
       return Status::Ok();
     }

@@ -28,6 +28,7 @@
 
 #include "base/hlc.h"
 #include "partition/exec_result.h"
+#include "partition/outcome.h"
 #include "partition/partition_host.h"
 #include "partition/reply/gate.h"
 #include "request/peer_request.h"
@@ -72,6 +73,10 @@ class Workspace final : public PartitionHost {
     bool is_counted = false;   // a run of it is in the statistics
     PeerReply reply = {};
     bool has_changes = false;
+    bool publishes = false;
+    // Of a named attempt; see Outcome.
+    bool saw_memory = false;
+    bool may_write = false;
   };
   // The wait of a blocking command that has found nothing.
   struct Blocked {
@@ -124,6 +129,10 @@ class Workspace final : public PartitionHost {
   int64_t began_ms() const { return began_ms_; }
   void Keep(SharedBytes payload) { payloads_.push_back(std::move(payload)); }
   void Keep(KeyEvent event) { events_.push_back(std::move(event)); }
+  void NoteEndOfAttempt(const Outcome& outcome) {
+    jobs_[current_].saw_memory = outcome.saw_memory;
+    jobs_[current_].may_write = outcome.may_write;
+  }
   void NoteRenewal(uint32_t db, std::string_view name, uint64_t token);
   void Block(uint32_t db, std::vector<std::string> keys, Wait wait);
 

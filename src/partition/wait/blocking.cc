@@ -139,7 +139,12 @@ BlockedRequest BlockedRequests::Take(Places::iterator it) {
     if (line->waiters.empty()) lines_.erase(it_line);
   }
   const data::Author& author = request.caller.author;
-  if (IsMark(author)) marked_.erase({author.node, author.client});
+  if (IsMark(author)) {
+    // A later attempt has the same mark. It may have come while this one, which was recalled at
+    // another partition, still waited here.
+    const auto marked = marked_.find({author.node, author.client});
+    if (marked != marked_.end() && marked->second == place) marked_.erase(marked);
+  }
   if (request.once.has_value()) once_.erase(request.once->name);
   if (request.deadline_ms != 0) {
     auto [first, last] = deadlines_.equal_range(request.deadline_ms);
@@ -210,6 +215,15 @@ std::vector<BlockedRequest> BlockedRequests::TakeAllOf(uint64_t client) {
     if (it == places_.end() || it->first.first != client) return taken;
     taken.push_back(Take(it));
   }
+}
+
+std::vector<BlockedRequest> BlockedRequests::TakeIf(Test test) {
+  std::vector<BlockedRequest> taken;
+  for (auto it = places_.begin(); it != places_.end();) {
+    const auto place = it++;
+    if (test(place->second->request)) taken.push_back(Take(place));
+  }
+  return taken;
 }
 
 std::vector<BlockedRequest> BlockedRequests::TakeAll() {

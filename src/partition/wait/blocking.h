@@ -97,6 +97,9 @@ class BlockedRequests {
   const BlockedRequest* FindOnce(const Once& once) const;
   // Takes out all requests of a client.
   std::vector<BlockedRequest> TakeAllOf(uint64_t client);
+  // Takes out the requests that pass the test.
+  using Test = absl::FunctionRef<bool(const BlockedRequest&)>;
+  std::vector<BlockedRequest> TakeIf(Test test);
   // Takes out all requests, in the order of their arrival.
   std::vector<BlockedRequest> TakeAll();
   // Takes out one request whose deadline is at or before `now_ms`.

@@ -195,6 +195,17 @@ void WaitingRequests::GiveBlockedBack() {
   }
 }
 
+void WaitingRequests::GiveBack(BlockedRequests::Test test) {
+  const auto is_wanted = [test](const BlockedRequest& one) {
+    return one.key_waiter == nullptr && test(one);
+  };
+  for (BlockedRequest& request : blocked_.TakeIf(is_wanted)) {
+    LeftLine(request);
+    host_->Requeue(partition_, std::move(request));
+  }
+  ServeReadyKeys();
+}
+
 void WaitingRequests::NoteAuthor(const data::Author& author) {
   if (IsMark(author)) served_.Add(author, host_->clock().MonotonicMs());
 }

@@ -83,6 +83,9 @@ class WaitingRequests {
   void Supersede(const ReplyAddress& address);
   // The partition leads no more. Requests over several partitions stay, and so do their keys.
   void GiveBlockedBack();
+  // Gives back the requests of other nodes that pass the test, while the partition goes on leading.
+  // Those over several partitions stay.
+  void GiveBack(BlockedRequests::Test test);
   void ForgetUnwantedKeys();
 
   // ---- Requests of other nodes that were served; see partition/wait/served_requests.h.

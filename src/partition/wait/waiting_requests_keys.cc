@@ -168,6 +168,8 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
     outcome.index = context.gate_index();
     outcome.wrote = context.emitted();
     outcome.saw_keys = context.saw_keys_;
+    outcome.saw_memory = partition_->keyspace().map().IsInMemory(db);
+    outcome.may_write = request.command->may_write();
     partition_->Account(request.request(), caller, host_->clock().MonotonicNs() - begin_ns, reply);
     if (outcome.wrote && !context.failure().empty()) {
       outcome.failure = context.failure();
@@ -177,6 +179,7 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
       return Served::kDone;
     }
     if (caller.once != nullptr) partition_->receipts().KeepReplies(caller, {&reply, 1}, &outcome);
+    if (caller.attempt.is_set()) partition_->NoteReplies(caller.attempt, {&reply, 1}, &outcome);
     const ExecResult result = partition_->Finish(outcome);
     answers.push_back({result.gate, result.is_write, request.address, std::move(reply)});
     // It leaves the lines of its other keys as well (LOCKM … ANY).

@@ -130,6 +130,19 @@ bool ParseGroupOption(ExecContext& ctx, size_t i, ReadOptions* options) {
   return true;
 }
 
+// For Row::Timeout. The other options have numbers, except for the names behind GROUP.
+std::optional<int64_t> BlockMs(engine::Args args) {
+  std::optional<int64_t> timeout_ms;
+  for (size_t i = 1; i + 1 < args.size() && !EqualsIgnoreCase(args[i], "STREAMS"); ++i) {
+    if (EqualsIgnoreCase(args[i], "GROUP")) {
+      i += 2;
+    } else if (EqualsIgnoreCase(args[i], "BLOCK")) {
+      if (!ParseInt64(args[++i], &timeout_ms.emplace()) || *timeout_ms < 0) return std::nullopt;
+    }
+  }
+  return timeout_ms;
+}
+
 // Has to find the same keys as engine::FindKeys.
 bool ParseRead(ExecContext& ctx, ReadOptions* options) {
   const engine::Args args = ctx.args;
@@ -460,14 +473,16 @@ constexpr Row kStreamReadRows[] = {
         "[COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK milliseconds] STREAMS key [key ...] "
         "id [id ...]",
         "Reads the entries after an id from each stream, and can wait for some",
-        "O(log N + M) for M of N entries, in each stream"),
+        "O(log N + M) for M of N entries, in each stream")
+        .Timeout(BlockMs),
     Row("xreadgroup", Xreadgroup, -7, kWrite | kBlocking | kMovableKeys,
         StreamKeys(4, kKeyRo | kKeyAccess), "5.0.0",
         "GROUP group consumer [COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK milliseconds] "
         "[CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
         "Reads new or pending entries as a consumer of a group, and can wait for some",
         "O(M log N) for M of N entries, in each stream")
-        .Traits(kTakesInPlace),
+        .Traits(kTakesInPlace)
+        .Timeout(BlockMs),
 };
 
 }  // namespace

@@ -235,7 +235,8 @@ constexpr Row kSortedSetMoveRows[] = {
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.12.0",
         "source destination <MIN | MAX> timeout [COUNT count]",
         "Does ZMOVE, and waits while the source is empty", "O(count * log N) for sets of N members")
-        .MoreKeys(KeyAt(2, kKeyRw | kKeyUpdate)),
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyUpdate))
+        .Timeout(SecondsAt<4>),
     Row("zmovemember", Zmovemember, -6, kWrite | kDenyOom,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.12.0",
         "source destination [NX | XX] MEMBERS num-members member [member ...]",

@@ -187,12 +187,14 @@ constexpr Row kSortedSetPopRows[] = {
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0", "key [key ...] timeout",
         "Takes the bottom member of the first sorted set that has one, or waits",
         "O(K + log N) for K sets of N members")
-        .Elements(ElementUse::kEnd),
+        .Elements(ElementUse::kEnd)
+        .Timeout(SecondsAt<-1>),
     Row("bzpopmax", Bzpopmax, -3, kWrite | kFast | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0", "key [key ...] timeout",
         "Takes the top member of the first sorted set that has one, or waits",
         "O(K + log N) for K sets of N members")
-        .Elements(ElementUse::kEnd),
+        .Elements(ElementUse::kEnd)
+        .Timeout(SecondsAt<-1>),
     Row("zmpop", Zmpop, -4, kWrite | kMovableKeys,
         CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
@@ -204,7 +206,8 @@ constexpr Row kSortedSetPopRows[] = {
         "timeout numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
         "Does ZMPOP, and waits until there is a member to take",
         "O(K + count * log N) for K sets of N members")
-        .Elements(ElementUse::kCountedEnd),
+        .Elements(ElementUse::kCountedEnd)
+        .Timeout(SecondsAt<1>),
 };
 
 }  // namespace

@@ -28,6 +28,7 @@ class RouterModel final : public RouterHost {
  public:
   static constexpr raft::NodeId kSelf = 1;
   static constexpr uint64_t kSelfSource = 1000;
+  static constexpr uint64_t kOrigin = 4096;
 
   struct Node {
     uint64_t term = 0;  // in which it leads; 0: it doesn't
@@ -69,9 +70,10 @@ class RouterModel final : public RouterHost {
     command.args = OwnedArgs({&word, 1});
     routed->request.commands.push_back(std::move(command));
     const bool is_repeatable = name[0] == 'o' || name.starts_with("bo");
-    routed->retry =
-        RetryState({IsWrite(name), Blocks(name), false, is_repeatable ? repeat_for_ms : 0},
-                   began_ms == 0 ? now_ms : began_ms);
+    routed->retry = RetryState({.writes = IsWrite(name),
+                                .blocks = Blocks(name),
+                                .repeat_for_ms = is_repeatable ? repeat_for_ms : 0},
+                               began_ms == 0 ? now_ms : began_ms);
     routed->reply = {0, ClientOf(name), ++slots};
     router.Submit(submitted[name] = routed);
     router.CheckInvariants();
@@ -94,12 +96,15 @@ class RouterModel final : public RouterHost {
   void StepDown(raft::NodeId node, size_t proposed = 0, size_t kept = 0) {
     Node& n = nodes[node];
     n.term = 0;
-    std::deque<Node::Pending> pending;
-    pending.swap(n.pending);
-    size_t at = 0;
     // Writes wait by index and reads by round, so their answers don't come in order.
-    std::stable_partition(pending.begin(), pending.end(),
-                          [](const Node::Pending& p) { return p.is_write; });
+    std::deque<Node::Pending> pending;
+    for (const bool is_write : {true, false}) {
+      for (const Node::Pending& p : n.pending) {
+        if (p.is_write == is_write) pending.push_back(p);
+      }
+    }
+    n.pending.clear();
+    size_t at = 0;
     for (Node::Pending& p : pending) {
       PeerReply reply;
       if (p.blocked || !p.is_write) {
@@ -286,6 +291,8 @@ class RouterModel final : public RouterHost {
   int64_t WallMs() const override { return NowMs(); }
   bool PeerLives(uint64_t) const override { return peers_live; }
   uint64_t AuthorNode() const override { return 7; }
+  uint64_t OwnOrigin() const override { return kOrigin; }
+  NotesSource NotesOf(uint32_t) const override { return notes_source; }
   void RunHere(std::shared_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
   void Fence(uint32_t) override { to_core.push_back(nullptr); }
   void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) override {
@@ -294,7 +301,7 @@ class RouterModel final : public RouterHost {
     CHECK(!answers.contains(name));
     answers[name] = reply.error.empty() ? reply.replies[0] : reply.error;
   }
-  LastRun* LastRunOf(const Routed& routed) override { return &last_runs[routed.reply.client]; }
+  LaneOrder* OrderOf(const Routed& routed) override { return &orders[routed.reply.client]; }
   void WakeAt(int64_t) override {}
   CoreStats* stats() override { return &stats_; }
 
@@ -303,7 +310,7 @@ class RouterModel final : public RouterHost {
     return two_clients && name.back() % 2 == 0 ? 2 : 1;
   }
 
-  std::map<uint64_t, LastRun> last_runs;  // by client
+  std::map<uint64_t, LaneOrder> orders;  // by client
   bool two_clients = false;
   std::map<raft::NodeId, Node> nodes;
   std::map<uint64_t, Link> links;
@@ -321,6 +328,7 @@ class RouterModel final : public RouterHost {
   uint16_t protocol = kProtocolMax;
   bool peers_live = false;
   bool is_sealed = false;
+  NotesSource notes_source = NotesSource::kNone;
   size_t passed_on = 0;
   std::vector<std::string> executed;           // with effect, in this order
   std::map<std::string, std::string> answers;  // by name

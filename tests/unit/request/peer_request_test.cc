@@ -32,6 +32,21 @@ PeerRequest Transaction() {
   return request;
 }
 
+PeerRequest NamedTransaction() {
+  PeerRequest request = Transaction();
+  request.origin = OriginOf(ProcessNameOf(UINT64_MAX), 5);
+  request.term = 4;
+  request.asks_notes = true;
+  request.unanswered = 3;
+  request.to_earlier = 10;
+  return request;
+}
+
+PeerNotice SomeNotes() {
+  return {.type = PeerNotice::Type::kNotes,
+          .notes = {.origin = 9, .home = 2, .first = 5, .last = 8, .notes = "some", .dropped = 6}};
+}
+
 PeerReply SomeReply() {
   PeerReply reply;
   reply.id = 300;
@@ -176,6 +191,34 @@ TEST_CASE("a reply asks for a notice, which arrives as it was sent") {
   CHECK(notice.losses == 2);
 }
 
+TEST_CASE("an attempt keeps its name on the link, and while it is blocked") {
+  PeerRequest request;
+  REQUIRE(DecodePeerRequest(EncodePeerRequest(NamedTransaction()), &request).ok());
+  PeerRequest blocked;
+  blocked.SetCaller(request.MakeCaller());
+  const NamedAttempt attempt = blocked.attempt();
+  CHECK(attempt.origin == NamedTransaction().origin);
+  CHECK(CoreOfOrigin(attempt.origin) == 5);
+  CHECK(attempt.number == 300);
+  CHECK(attempt.home == 7);
+  CHECK(attempt.term == 4);
+  CHECK(attempt.asks);
+  CHECK(attempt.unanswered == 3);
+  CHECK(attempt.earlier == 290);
+  REQUIRE(DecodePeerRequest(EncodePeerRequest(Transaction()), &request).ok());
+  CHECK_FALSE(request.MakeCaller().attempt.is_set());
+}
+
+TEST_CASE("a recall and its answer arrive as they were sent") {
+  const PeerNotice recall{.type = PeerNotice::Type::kRecall, .recall = {9, 2, 4, 8, 5}};
+  PeerNotice notice;
+  REQUIRE(DecodePeerNotice(EncodePeerNotice(recall), &notice).ok());
+  CHECK(Recall::Fields(notice.recall) == Recall::Fields(recall.recall));
+  const PeerNotice answer = SomeNotes();
+  REQUIRE(DecodePeerNotice(EncodePeerNotice(answer), &notice).ok());
+  CHECK(NotesAnswer::Fields(notice.notes) == NotesAnswer::Fields(answer.notes));
+}
+
 TEST_CASE("long names of clients are cut, not refused") {
   PeerRequest request = Transaction();
   request.name = std::string(1000, 'n');
@@ -216,7 +259,10 @@ void CheckDamaged(const std::string& bytes) {
 }
 
 TEST_CASE("damaged items are refused or mean something exactly") {
-  const std::string items[] = {EncodePeerRequest(Transaction()), EncodePeerReply(SomeReply()),
+  const std::string items[] = {EncodePeerRequest(Transaction()),
+                               EncodePeerReply(SomeReply()),
+                               EncodePeerRequest(NamedTransaction()),
+                               EncodePeerNotice(SomeNotes()),
                                EncodePeerCancel({9, 2, PeerCancelMode::kGone}),
                                EncodePeerNotice({PeerNotice::Type::kReceived, 9, 2})};
   Rng rng(11);
@@ -250,6 +296,8 @@ TEST_CASE("a series has whole requests that name one partition") {
   CHECK(last_id(series) == 2);
   CHECK(last_id(series.substr(0, 1)) == 0);
   CHECK(last_id(series.substr(0, series.size() - 1)) == 0);
+  AppendToSeries(&series, NamedTransaction());  // which has a home of its own
+  CHECK(last_id(series) == 300);
   request.partition = 1;
   AppendToSeries(&series, request);
   CHECK(last_id(series) == 0);

@@ -17,7 +17,8 @@ constexpr RetryState::Kind kBlockingRead{.blocks = true};
 constexpr RetryState::Kind kBlockingPop{.writes = true, .blocks = true};
 constexpr RetryState::Kind kBlockingLock{
     .writes = true, .blocks = true, .repeat_for_ms = kRepeatMs};
-constexpr RetryState::Kind kOncePop{true, true, true, kRepeatMs};
+constexpr RetryState::Kind kOncePop{
+    .writes = true, .blocks = true, .has_receipt = true, .repeat_for_ms = kRepeatMs};
 constexpr Attempted kAllEnds[] = {Attempted::kNotRun, Attempted::kWaited, Attempted::kUnconfirmed,
                                   Attempted::kLost, Attempted::kCommitLost};
 

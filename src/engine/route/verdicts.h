@@ -1,0 +1,134 @@
+// What became of this core's named attempts whose replies are lost
+// (docs/design.md#a-forwarded-write-leaves-a-note).
+//
+//     Lose ──▶ recalled, while its term lasts ──▶ closed ──▶ its note answers it
+//       │                                           ├──▶ it has none, and may be sent again
+//       └──── cluster-retry-timeout ────────────────┴──▶ the log can't tell: it may have run
+//
+// An attempt is *closed* once its home's log can get no further note of it: a later term, a seal or
+// its recall is final. Only then does a missing note prove anything. A note answers no earlier
+// either, or its client could hear of a commit that the leader holds back for a backup
+// (partition/partition_cut.cc).
+//
+// A node with a copy of the home reads its own log. One without asks the leader.
+//
+// Loop thread of the owning core only.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+#include <absl/functional/function_ref.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "base/status.h"
+#include "engine/route/routed.h"
+#include "partition/stats.h"
+#include "request/named_attempt.h"
+
+namespace holdfast::engine {
+
+class RouterHost;
+
+// How a lost attempt ends.
+struct Verdict {
+  std::optional<PeerReply> reply;    // from its note
+  Attempted how = Attempted::kLost;  // without one
+};
+
+class Verdicts {
+ public:
+  // Between two copies of a recall on one link.
+  static constexpr int64_t kRecallAgainMs = 50;
+  // Between two questions for the commit index of a home without a copy here.
+  static constexpr int64_t kProbeMs = 1000;
+  static constexpr size_t kMostProbes = 16;
+
+  explicit Verdicts(RouterHost* host) : host_(host) {}
+
+  // ---- Attempts. Their numbers are those of the router's requests.
+  // Names the attempt that is about to be encoded for this link, if it can have a name. Its request
+  // has its id and home already, and no longer its origin after Encoded.
+  void Name(Routed* routed, uint64_t link);
+  static void Encoded(Routed* routed) { routed->request.origin = 0; }
+  // The attempt has ended without the help of the log.
+  void Forget(uint64_t number) {
+    if (!notes_.empty()) notes_.erase(number);
+  }
+  // Its reply won't come. REQUIRES: it is named.
+  void Lose(const Routed& routed);
+  // Whether a lost attempt is closed or overdue.
+  bool IsDue(const Routed& routed) const;
+  // Ends a lost attempt. `if_unknown`: how a read has ended for which the log has nothing.
+  Verdict Take(Routed* routed, Attempted if_unknown);
+
+  // ---- What happens around them. `next_number`: above those of all attempts that have left.
+  // `is_open`: whether the attempt with this number may still need its note.
+  void OnLogNews(const LogNews& news, uint64_t next_number,
+                 absl::FunctionRef<bool(uint64_t number)> is_open);
+  // Not ok: the answer is malformed.
+  Status OnAnswer(const NotesAnswer& answer, uint64_t next_number);
+  // Sends the recalls that are due. A leader that isn't ready for one drops it, and so does a link
+  // that breaks.
+  void Recall();
+  // No attempt is waited for any more.
+  void Drain() { draining_ = true; }
+
+ private:
+  struct Kept {
+    data::NoteKind kind = data::NoteKind::kReplies;
+    std::string replies;  // as in data::Note
+  };
+  // What a missing note of a closed attempt means.
+  struct Closing {
+    LostWrite without_note = LostWrite::kNotApplied;
+    bool is_recalled = false;
+  };
+  struct Lost {
+    uint64_t term = 0;
+    bool asks = false;  // see NamedAttempt
+    int64_t noticed_ms = 0;
+    std::optional<Closing> told = {};  // by the leader that was asked
+  };
+  // The attempts from this number on have left after that entry was committed.
+  struct Probe {
+    uint64_t number = 0;
+    uint64_t index = 0;
+  };
+  struct Home {
+    std::map<uint64_t, Lost> lost;  // by number
+    uint64_t recalled_by = 0;       // the link that has taken the recall of them all; 0: none
+    int64_t recalled_ms = 0;
+
+    // ---- From this node's own log.
+    uint64_t open_term = 0;  // see LogNews
+    // The highest numbers that are recalled, that may have changed keys in memory which still
+    // exist, and whose notes may have been in a gap.
+    uint64_t recalled = 0;
+    uint64_t in_memory = 0;
+    uint64_t before_gap = 0;
+
+    // ---- From the leader.
+    std::deque<Probe> probes;  // the oldest first
+    int64_t probe_at_ms = 0;
+  };
+
+  // Nullopt: the attempt isn't closed.
+  static std::optional<Closing> ClosingOf(const Home& home, uint64_t number);
+  static uint64_t CommittedBefore(const Home& home, uint64_t number);
+  void AskForCommitIndex(uint32_t partition, uint64_t link);
+  bool SendRecall(uint32_t partition, const Home& home, uint64_t link);
+
+  RouterHost* const host_;
+  // By partition. None is ever erased, since attempts may outlive their group in the node's map.
+  std::map<uint32_t, Home> homes_;
+  absl::flat_hash_map<uint64_t, Kept> notes_;  // by number; of open attempts only
+  size_t lost_ = 0;                            // in all homes
+  bool draining_ = false;
+};
+
+}  // namespace holdfast::engine

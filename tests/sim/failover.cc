@@ -1,0 +1,110 @@
+// At the end of a run one leader fails, and the clients of the other nodes (bystanders.h) must not
+// notice that, unless the world knows of something that ends the promise.
+#include <vector>
+
+#include "raft/membership.h"
+#include "snapshots.h"
+#include "world.h"
+
+namespace holdfast::sim {
+
+void World::FailLeader(Machine* leader) {
+  constexpr uint64_t kSilenceUs = 1'000'000;
+  switch (rng_.Below(4)) {
+    case 0:
+      return leader->Crash(/*machine=*/rng_.Chance(1, 2));
+    case 1:
+      return leader->Pause(kSilenceUs);
+    case 2:
+      for (const auto& other : machines_) {
+        if (other.get() == leader) continue;
+        cut_.insert({{leader->id(), other->id()}, {other->id(), leader->id()}});
+      }
+      return After(kSilenceUs, [this] { cut_.clear(); });
+    default:
+      return BreakLinksOf(leader->id());
+  }
+}
+
+bool World::RunUntilCalm(uint64_t crashes) {
+  constexpr uint64_t kLongestUs = 90'000'000;
+  const uint64_t deadline_us = now_us_ + kLongestUs;
+  // A store's fault may still have been to come, and its node's clients get no replies.
+  while (report_.violation.empty() && Crashes() == crashes) {
+    if (bystanders_->idle() && cut_.empty() && Converged()) return true;
+    if (now_us_ > deadline_us)
+      report_.Violation("does not converge after a failover:" + Describe());
+    RunUntil(now_us_ + kLookUs);
+  }
+  return false;
+}
+
+uint64_t World::SnapshotsInstalled() {
+  uint64_t count = report_[Count::kSnapshotsInstalled];
+  for (const auto& machine : machines_) {
+    if (machine->node() != nullptr) count += machine->node()->snapshots()->installed();
+  }
+  return count;
+}
+
+void World::CheckFailover() {
+  const bool spreads = machines_.front()->options().spreads;
+  bystanders_ = std::make_unique<Bystanders>(this, lineage_.ranges(), spreads, rng_.Next());
+  const uint64_t crashes = Crashes();
+  // A node without a copy asks for the commit index when it sends a request, and this has passed.
+  if (has_moves()) RunUntil(now_us_ + engine::Verdicts::kProbeMs * 1100);
+  if (!RunUntilCalm(crashes)) return;
+  const uint32_t partition = truth_->map().first().id;
+  Machine* const leader = Leader(partition);
+  const raft::Membership members = leader->node()->group(partition).membership();
+  const uint64_t term = leader->node()->group(partition).term();
+  if (members.voters.size() < 3) return;
+  std::vector<raft::NodeId> origins;
+  for (const auto& machine : machines_) {
+    const bool hears_of_leaders = has_moves() || raft::IsMemberOf(members, machine->id());
+    if (machine.get() == leader || !hears_of_leaders) continue;
+    origins.push_back(machine->id());
+    machine->node()->SetRetryTimeout(20'000);
+    bystanders_->Prepare(machine->id());
+  }
+  if (!RunUntilCalm(crashes)) return;
+  const uint64_t snapshots = SnapshotsInstalled();
+  const auto count_gaps = [this, &origins] {
+    uint64_t count = 0;
+    for (const raft::NodeId origin : origins) {
+      count += At(origin).node()->stats()->lost_writes[static_cast<size_t>(
+          engine::LostWrite::kLogHasGap)];
+    }
+    return count;
+  };
+  const uint64_t gaps = count_gaps();
+  for (const raft::NodeId origin : origins) {
+    bystanders_->Connect(origin);
+    bystanders_->Connect(origin);
+  }
+  RunUntil(now_us_ + 5000 + rng_.Below(30'000));
+  if (Crashes() != crashes) return;
+  FailLeader(leader);
+  const uint64_t crashes_with_fault = Crashes();
+  RunUntil(now_us_ + 50'000);
+  bystanders_->Stop();
+  if (!RunUntilCalm(crashes_with_fault)) return;
+  if (!bystanders_->first_error().empty()) {
+    const bool had_two_elections = Leader(partition)->node()->group(partition).term() > term + 1;
+    // A leader that has started in that term can't answer the first attempt of a core without a
+    // copy.
+    const bool lacks_notes =
+        SnapshotsInstalled() != snapshots || (has_moves() && count_gaps() != gaps);
+    const bool is_busy = bystanders_->first_error().find(": BUSY ") != std::string::npos;
+    if (had_two_elections || lacks_notes || is_busy) return;
+    return report_.Violation("a client has noticed a failover: " + bystanders_->first_error());
+  }
+  bystanders_->ReadLists(Leader(partition)->id());
+  if (!RunUntilCalm(crashes_with_fault) || !bystanders_->first_error().empty()) return;
+  if (const std::string why = bystanders_->WhyNotExact(); !why.empty()) {
+    return report_.Violation("after a failover " + why);
+  }
+  ++report_[Count::kFailoversUnnoticed];
+}
+
+}  // namespace holdfast::sim
