@@ -124,7 +124,7 @@ struct TxnNote {
 };
 
 // Applies the write set and releases the latch. If writes(), the same entry gets the commit record.
-// Answered with kNo if the latch has ended already, or if one of the attempts is closed.
+// Answered with kNo if the latch has ended already, and with kClosed if an attempt is closed.
 struct TxnCommit {
   TxnTicket ticket;
   uint64_t revision = 0;
@@ -228,7 +228,7 @@ struct TxnAnswer {
   enum class Verdict : uint8_t {
     kYes,
     // The partition grants no latches or intents now. Retry as after kNo; a blocked request stays
-    // in its queues.
+    // in its queues. To a TxnCommit: a member's named attempt may not run any more.
     kClosed,
     kNo,            // the latch has ended, or the partition is sealed: the request starts over
     kTaken,         // another transaction has one of the slots

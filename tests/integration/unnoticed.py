@@ -4,9 +4,10 @@
 # size: quick
 # also under: tsan
 
-from bystanders import CALM, Bystanders, logs_replies, lost_writes
-from harness import Server, main, test, wait_for
+from bystanders import CALM, REPLY_S, Bystanders, logs_replies, lost_writes
+from harness import Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, others, paused, raft, spread_leaders
+from slots import key_of
 from placed import move, placed, stay
 
 
@@ -37,6 +38,18 @@ def when_it_falls_silent_and_wakes_up():
         wait_for("it follows", lambda: raft(leader)["role"] == "follower")
         clients.go_on()
     check_verdicts(survivors)
+
+
+@test
+def when_a_script_comes_to_a_key_of_a_silent_leader():
+    """The election outlasts the script's first latch, so it has to start over."""
+    home, silent, origin = nodes = cluster(partitions=3, cores=1, rebalance="no", **CALM)
+    logs_replies(nodes)
+    spread_leaders(nodes)
+    script = "return {redis.call('incr', KEYS[1]), redis.call('incr', ARGV[1])}"
+    with origin.client(timeout=REPLY_S) as c, paused(silent):
+        equal(c("EVAL", script, 1, key_of(0, 3), key_of(1, 3)), [1, 1])
+    equal(raft(home)["role"], "leader")
 
 
 @test

@@ -630,7 +630,7 @@ void Coordinator::Release() {
 
 void Coordinator::EndUndone(Ending ending) {
   // A named attempt that is closed would abort one transaction after the other.
-  if (ending == Ending::kAborted && home_.has_value() && may_have_committed_) {
+  if (may_have_committed_ && verdict_ == TxnAnswer::Verdict::kClosed) {
     if (!is_shared()) return GiveBack(Ending::kClosed);
     return Split([this](size_t member) { return jobs_[member].request->origin != 0; });
   }

@@ -265,7 +265,7 @@ void Participant::Do(const TxnId& id, const TxnCommit& commit, Result* result) {
            ProcessOfOrigin(one.attempt.origin) != host_->process_name();
   };
   if (!std::ranges::all_of(commit.notes, may_run)) {
-    result->answer.verdict = TxnAnswer::Verdict::kNo;
+    result->answer.verdict = TxnAnswer::Verdict::kClosed;
     return;
   }
   std::optional<data::WriteSet> write_set = Translate(commit.write_set, *latch);
