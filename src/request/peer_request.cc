@@ -1,6 +1,9 @@
 #include "request/peer_request.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "base/bytes.h"
@@ -51,14 +54,43 @@ Status ReadVersion(ByteReader* reader, std::string_view what) {
                              std::to_string(version));
 }
 
-void AppendVersionAndSender(std::string* out, const PeerRequest& request) {
-  if (request.losses == 0 && request.origin == 0) return out->push_back(kVersion);
-  out->push_back(request.origin == 0 ? kWithLosses : kWithOrigin);
-  AppendVarint(out, request.losses);
-  if (request.origin == 0) return;
-  AppendFixed64(out, request.origin);
-  AppendVarint(out, request.unanswered * 2u + (request.asks_notes ? 1 : 0));
-  if (request.unanswered > 0) AppendVarint(out, request.to_earlier);
+constexpr size_t kMostSenderBytes = 1 + sizeof(uint64_t) + 3 * kMostVarintBytes;
+
+// Returns the end. REQUIRES: there is room for kMostSenderBytes.
+char* PutVersionAndSender(char* at, const PeerRequest& request) {
+  const bool is_plain = request.losses == 0 && request.origin == 0;
+  *at++ = is_plain ? char{kVersion} : request.origin == 0 ? kWithLosses : kWithOrigin;
+  if (is_plain) return at;
+  at = PutVarint(at, request.losses);
+  if (request.origin == 0) return at;
+  std::memcpy(at, &request.origin, sizeof request.origin);
+  at += sizeof request.origin;
+  at = PutVarint(at, request.unanswered * 2u + (request.asks_notes ? 1 : 0));
+  return request.unanswered > 0 ? PutVarint(at, request.to_earlier) : at;
+}
+
+// Appends the fields up to the user's name at once, which is quicker than one by one.
+void AppendHead(std::string* out, const PeerRequest& request) {
+  const bool has_functions = request.functions_revision != 0;
+  const bool has_author = request.author.client != 0;
+  char head[kMostSenderBytes + 2 + 7 * kMostVarintBytes];
+  char* at = PutVersionAndSender(head, request);
+  at = PutVarint(at, request.id);
+  at = PutVarint(at, request.partition);
+  at = PutVarint(at, request.epoch);
+  *at++ = static_cast<char>(
+      static_cast<uint8_t>(request.type) | (request.has_waited ? kHasWaited : 0) |
+      (request.once_limit ? kHasOnceLimit : 0) | (request.acl_allowed_all ? kAllowedAll : 0) |
+      (request.term != 0 ? kHasTerm : 0));
+  *at++ = static_cast<char>(
+      (request.no_touch ? kNoTouch : 0) | (request.protocol == 3 ? kResp3 : 0) |
+      (has_functions ? kHasFunctions : 0) | (has_author ? kHasAuthor : 0) |
+      (request.acl_user.empty() ? 0 : kHasUser) | (request.asks_reads ? kAsksReads : 0) |
+      (request.in_doubt ? kMayBeServed : 0) | (request.once ? kHasOnce : 0));
+  if (request.term != 0) at = PutVarint(at, request.term);
+  if (has_functions) at = PutVarint(at, request.functions_revision);
+  if (has_author) at = PutVarint(PutVarint(at, request.author.node), request.author.client);
+  AppendUpTo(out, head, at);
 }
 
 bool ReadOrigin(ByteReader* reader, PeerRequest* request) {
@@ -111,10 +143,16 @@ bool ReadCount(ByteReader* reader, size_t least, size_t* count) {
   return true;
 }
 
+// Most of these texts are empty, for which assign would be a call of the library.
+void Assign(std::string* text, std::string_view bytes) {
+  text->clear();
+  if (!bytes.empty()) text->append(bytes);
+}
+
 bool ReadName(ByteReader* reader, std::string* name) {
   std::string_view bytes;
   if (!reader->ReadLengthPrefixed(&bytes) || bytes.size() > kMaxPeerNameBytes) return false;
-  name->assign(bytes);
+  Assign(name, bytes);
   return true;
 }
 
@@ -163,7 +201,8 @@ bool ReadCommands(ByteReader* reader, std::vector<PeerCommand>* commands) {
   size_t count;
   if (!ReadCount(reader, 3, &count)) return false;
   commands->clear();
-  std::vector<std::string_view> args;
+  commands->reserve(1);
+  absl::InlinedVector<std::string_view, 8> args;
   for (size_t i = 0; i < count; ++i) {
     PeerCommand command;
     size_t argc;
@@ -353,29 +392,8 @@ std::string PeerReply::TakeBytes() {
   CHECK(HasItsParts(request));
   std::string out;
   out.reserve(request.MemoryBytes());
-  AppendVersionAndSender(&out, request);
-  AppendVarint(&out, request.id);
-  AppendVarint(&out, request.partition);
-  AppendVarint(&out, request.epoch);
-  out.push_back(static_cast<char>(
-      static_cast<uint8_t>(request.type) | (request.has_waited ? kHasWaited : 0) |
-      (request.once_limit ? kHasOnceLimit : 0) | (request.acl_allowed_all ? kAllowedAll : 0) |
-      (request.term != 0 ? kHasTerm : 0)));
-  const bool has_functions = request.functions_revision != 0;
-  const bool has_author = request.author.client != 0;
-  const bool has_user = !request.acl_user.empty();
-  out.push_back(
-      static_cast<char>((request.no_touch ? kNoTouch : 0) | (request.protocol == 3 ? kResp3 : 0) |
-                        (has_functions ? kHasFunctions : 0) | (has_author ? kHasAuthor : 0) |
-                        (has_user ? kHasUser : 0) | (request.asks_reads ? kAsksReads : 0) |
-                        (request.in_doubt ? kMayBeServed : 0) | (request.once ? kHasOnce : 0)));
-  if (request.term != 0) AppendVarint(&out, request.term);
-  if (has_functions) AppendVarint(&out, request.functions_revision);
-  if (has_author) {
-    AppendVarint(&out, request.author.node);
-    AppendVarint(&out, request.author.client);
-  }
-  if (has_user) {
+  AppendHead(&out, request);
+  if (!request.acl_user.empty()) {
     AppendLengthPrefixed(&out, request.acl_user);
     AppendVarint(&out, request.acl_revision);
   }
@@ -464,19 +482,20 @@ Status DecodeSeries(std::string_view bytes, std::vector<PeerRequest>* requests) 
   return Status::Ok();
 }
 
-std::string EncodePeerReply(const PeerReply& reply) {
+[[gnu::flatten]] std::string EncodePeerReply(const PeerReply& reply) {
   std::string out;
   size_t bytes = 64 + reply.error.size() + 10 * reply.revisions.size();
   for (const std::string& one : reply.replies) bytes += one.size() + 10;
   out.reserve(bytes);
-  out.push_back(static_cast<char>(kVersion));
-  AppendVarint(&out, reply.id);
-  out.push_back(static_cast<char>(reply.outcome));
-  out.push_back(static_cast<char>((reply.executed ? kExecuted : 0) |
-                                  (reply.refused ? kRefused : 0) |
-                                  (reply.read_nothing ? kReadNothing : 0) |
-                                  (reply.asks_ack ? kAsksAck : 0) | (reply.is_idle ? kIdle : 0)));
-  AppendLengthPrefixed(&out, reply.error);
+  char head[3 + 2 * kMostVarintBytes];
+  head[0] = static_cast<char>(kVersion);
+  char* at = PutVarint(head + 1, reply.id);
+  *at++ = static_cast<char>(reply.outcome);
+  *at++ = static_cast<char>((reply.executed ? kExecuted : 0) | (reply.refused ? kRefused : 0) |
+                            (reply.read_nothing ? kReadNothing : 0) |
+                            (reply.asks_ack ? kAsksAck : 0) | (reply.is_idle ? kIdle : 0));
+  AppendUpTo(&out, head, PutVarint(at, reply.error.size()));
+  if (!reply.error.empty()) out.append(reply.error);
   AppendVarint(&out, reply.replies.size());
   for (const std::string& one : reply.replies) AppendLengthPrefixed(&out, one);
   AppendVarint(&out, reply.revisions.size());
@@ -503,7 +522,7 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   reply->read_nothing = (flags & kReadNothing) != 0;
   reply->asks_ack = (flags & kAsksAck) != 0;
   reply->is_idle = (flags & kIdle) != 0;
-  reply->error.assign(view);
+  Assign(&reply->error, view);
   reply->replies.clear();
   for (size_t i = 0; i < count; ++i) {
     if (!reader.ReadLengthPrefixed(&view)) return Bad("reply");

@@ -25,6 +25,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -211,7 +212,7 @@ class Transport {
   std::vector<std::unique_ptr<PeerLink>> accepted_;
   absl::flat_hash_map<raft::NodeId, Untried> untried_;
   absl::flat_hash_map<raft::NodeId, PeerLink*> chosen_;
-  absl::flat_hash_map<uint64_t, PeerLink*> up_;  // by id
+  std::map<uint64_t, PeerLink*> up_;  // by id. With so few, a tree is quicker than a hash
   absl::flat_hash_map<raft::NodeId, Caller> callers_;
   std::string copied_;
   net::Timer ticker_;

@@ -206,6 +206,7 @@ void Delegations::FindLost(Series* series) {
 }
 
 bool Delegations::IsOpen(uint64_t number) const {
+  if (sent_.empty() && lost_.empty()) return false;
   const uint64_t id = PeerRequest::kSeriesBit | number;
   for (const SeriesById* all : {&sent_, &lost_}) {
     const auto behind = all->upper_bound(id);

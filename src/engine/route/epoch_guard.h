@@ -2,9 +2,8 @@
 // changes (router.h).
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
-
 #include <cstdint>
+#include <map>
 #include <memory>
 
 namespace holdfast::engine {
@@ -35,7 +34,7 @@ class EpochGuard {
     uint64_t term = 0;
     std::shared_ptr<char> held = nullptr;
   };
-  absl::flat_hash_map<uint64_t, absl::flat_hash_map<uint32_t, Bound>> sources_;
+  std::map<uint64_t, std::map<uint32_t, Bound>> sources_;
 };
 
 }  // namespace holdfast::engine

@@ -23,12 +23,12 @@
 // request during an attempt, and may drop the last reference.
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
 #include <absl/functional/any_invocable.h>
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -60,8 +60,8 @@ struct Pipeline {
   static constexpr size_t kMostReplyBytes = size_t{4} << 20;
 
   std::list<std::shared_ptr<Operation>> operations;
-  absl::flat_hash_map<uint32_t, LaneOrder> lanes;  // by partition; see RouterHost::OrderOf
-  uint64_t joined = 0;                             // the number of the newest operation
+  std::map<uint32_t, LaneOrder> lanes;  // by partition; see RouterHost::OrderOf
+  uint64_t joined = 0;                  // the number of the newest operation
   // The numbers of the last operations that may have run in a series or shared transaction.
   LastRun last_in_series;
 
@@ -348,6 +348,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   Forwarding& home_;
   RouteHost& host_;
 
+  // Mind the padding: above 880 bytes, jemalloc takes 300 more instructions for each operation.
+
   // ---- See Description.
   Answer answer_;
   GatedAnswer answer_gated_;
@@ -363,6 +365,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool has_tracked_reads_ = false;
   bool has_scripts_ = false;
   bool was_prepared_ = false;  // `prepare` was called, which counts as the start of its wait
+  bool has_timer_ = false;     // see WaitForLeaders
   uint32_t map_epoch_ = 0;     // of the map by which it was submitted to the router
   // Apart from `reply`, which another core may be reading by the time of AnswerAt.
   uint64_t reply_slot_;
@@ -388,7 +391,6 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
   bool needs_one_node_ = false;    // a distributed attempt has found that
   bool has_lost_lead_ = false;     // see MayBeSuperseded
-  bool has_timer_ = false;         // see WaitForLeaders
   bool has_unwatched_ = false;     // a local transaction has ended its watches
   bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `partitions_`
   uint32_t timed_at_ = 0;          // then: the one that ends the wait

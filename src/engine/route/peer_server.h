@@ -95,8 +95,8 @@ class PeerServer {
 
   Forwarding& forwarding_;
   PeerLinks* links_ = nullptr;
-  absl::flat_hash_map<uint64_t, Caller> by_link_;
-  absl::flat_hash_map<uint64_t, uint64_t> link_of_;  // by caller
+  std::map<uint64_t, Caller> by_link_;
+  std::map<uint64_t, uint64_t> link_of_;  // by caller
 };
 
 }  // namespace holdfast::engine
