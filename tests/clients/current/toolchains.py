@@ -119,9 +119,13 @@ class Program:
     def _read(self) -> None:
         for line in self.process.stdout:
             if not line.startswith(("SLF4J", "redis: ")):  # what Jedis and go-redis log
-                self.output.append(line)
-                self._lines.put(line.strip())
+                self.take(line)
         self._lines.put(None)
+
+    def take(self, line: str) -> None:
+        """Called for each line as it arrives, on the reader's thread."""
+        self.output.append(line)
+        self._lines.put(line.strip())
 
     @property
     def pid(self) -> int:

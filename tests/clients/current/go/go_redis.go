@@ -67,17 +67,24 @@ func goRedisFeatures(client redis.UniversalClient) {
 	equal(must(plain.ReceiveMessage(ctx)).Payload+must(sharded.ReceiveMessage(ctx)).Payload, "ab")
 }
 
+// acquire waits for the mutex. Lock gives up after 32 tries, which others may win.
+func acquire(mutex *redsync.Mutex) error {
+	for {
+		err := mutex.Lock()
+		var taken *redsync.ErrTaken
+		if !errors.Is(err, redsync.ErrFailed) && !errors.As(err, &taken) {
+			return err
+		}
+	}
+}
+
 func redsyncChecks() {
 	locks := redsync.New(goredis.NewPool(connect()))
 	var lock holders
 	load(func() error {
 		mutex := locks.NewMutex(leadersKey)
-		// It gives up after 32 tries, which others may win.
-		for err := mutex.Lock(); err != nil; err = mutex.Lock() {
-			var taken *redsync.ErrTaken
-			if !errors.Is(err, redsync.ErrFailed) && !errors.As(err, &taken) {
-				return err
-			}
+		if err := acquire(mutex); err != nil {
+			return err
 		}
 		lock.alone()
 		_, extendErr := mutex.Extend()

@@ -32,7 +32,7 @@ var (
 func main() {
 	map[string]func(){
 		"go_redis": goRedis, "rueidis": rueidisChecks, "redsync": redsyncChecks, "asynq": asynqChecks,
-		"clientv3": clientv3Checks, "own": ownLibrary,
+		"clientv3": clientv3Checks, "own": ownLibrary, "redsync_bystander": redsyncBystander,
 	}[os.Args[1]]()
 }
 

@@ -22,7 +22,7 @@ public final class RedissonChecks extends Checks {
   private final RedissonClient redisson = Redisson.create(config());
   private final Holders holders = new Holders();
 
-  private static Config config() {
+  static Config config() {
     Config config = new Config();
     String[] addresses = NODES.stream().map(node -> "redis://" + node).toArray(String[]::new);
     switch (KIND) {

@@ -35,7 +35,7 @@ public final class SpringChecks extends Checks {
   private final ThreadLocal<RedisLockRegistry> registries =
       ThreadLocal.withInitial(() -> new RedisLockRegistry(factory, LEADERS_KEY, LEASE));
 
-  private static LettuceConnectionFactory connect() {
+  static LettuceConnectionFactory connect() {
     String[] first = NODES.get(0).split(":");
     LettuceConnectionFactory made =
         switch (KIND) {
