@@ -221,7 +221,7 @@ Status ReadPart(ByteReader* in, std::vector<Place>* needs, bool* is_part) {
 }
 
 // REQUIRES: a note is next.
-Status ReadNote(ByteReader* in, Note* note) {
+[[gnu::always_inline]] inline Status ReadNote(ByteReader* in, Note* note) {
   const std::string_view from = in->rest();
   uint8_t tag;
   uint8_t kind;

@@ -201,7 +201,7 @@ bool ReadCommands(ByteReader* reader, std::vector<PeerCommand>* commands) {
   size_t count;
   if (!ReadCount(reader, 3, &count)) return false;
   commands->clear();
-  commands->reserve(1);
+  commands->reserve(1);  // quicker than growing
   absl::InlinedVector<std::string_view, 8> args;
   for (size_t i = 0; i < count; ++i) {
     PeerCommand command;
@@ -524,6 +524,7 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   reply->is_idle = (flags & kIdle) != 0;
   Assign(&reply->error, view);
   reply->replies.clear();
+  if (count > 0) reply->replies.reserve(1);  // quicker than growing
   for (size_t i = 0; i < count; ++i) {
     if (!reader.ReadLengthPrefixed(&view)) return Bad("reply");
     reply->replies.emplace_back(view);

@@ -192,8 +192,7 @@ void Router::Finish(std::shared_ptr<Routed> routed, PeerReply&& reply) {
   host_->Answer(std::move(routed), std::move(reply));
 }
 
-std::shared_ptr<Routed> Router::TakeSent(uint64_t id) {
-  const auto it = sent_.find(id);
+std::shared_ptr<Routed> Router::TakeSent(Sent::iterator it) {
   CHECK(it != sent_.end());
   std::shared_ptr<Routed> routed = std::move(it->second);
   sent_.erase(it);
@@ -460,7 +459,7 @@ void Router::LoseAll(uint32_t partition) {
   // Answers may submit requests; they wait for the next epoch.
   lane.over = true;
   for (const uint64_t id : ids) (void)TakeEarly(id);
-  for (const uint64_t id : ids) Lose(TakeSent(id), Attempted::kLost);
+  for (const uint64_t id : ids) Lose(TakeSent(sent_.find(id)), Attempted::kLost);
   CHECK(lane.sent == 0);
   verdicts_.Recall();
   JudgeLost(&lane);
@@ -476,17 +475,16 @@ void Router::OnReply(uint64_t link, PeerReply&& reply) {
   if (reply.is_idle && reply.outcome == PeerOutcome::kDone && KeepIfEarly(*it->second, &reply))
     return;
   uint64_t id = reply.id;
-  TakeReply(std::move(reply));
+  TakeReply(TakeSent(it), std::move(reply));
   while (!early_.empty()) {
     std::optional<PeerReply> next = TakeEarly(id);
     if (!next.has_value()) return;
     id = next->id;
-    TakeReply(std::move(*next));
+    TakeReply(TakeSent(sent_.find(id)), std::move(*next));
   }
 }
 
-void Router::TakeReply(PeerReply&& reply) {
-  std::shared_ptr<Routed> routed = TakeSent(reply.id);
+void Router::TakeReply(std::shared_ptr<Routed> routed, PeerReply&& reply) {
   const uint32_t partition = routed->request.partition;
   Lane& lane = lanes_.at(partition);
   const bool is_dropped = reply.is_idle && lane.over && FollowsReturned(*routed);

@@ -231,6 +231,8 @@ class Router {
     bool operator==(const Load&) const = default;
   };
 
+  using Sent = absl::flat_hash_map<uint64_t, std::shared_ptr<Routed>>;  // by id
+
   // A named attempt whose reply won't come.
   struct Lost {
     std::shared_ptr<Routed> routed;
@@ -280,7 +282,7 @@ class Router {
   void Enter(Routed* routed);
   void Leave(const Routed& routed);
   void Finish(std::shared_ptr<Routed> routed, PeerReply&& reply);
-  std::shared_ptr<Routed> TakeSent(uint64_t id);
+  std::shared_ptr<Routed> TakeSent(Sent::iterator it);
   // Prepares a request that is about to be sent or run.
   void Depart(Lane* lane, Routed* routed, int64_t now_ms);
   // Takes the request to its partition on this node.
@@ -290,7 +292,7 @@ class Router {
   bool SendFront(Lane* lane, raft::NodeId leader);
   void PassOn(uint32_t partition);
   // OnReply, for a reply that needn't wait.
-  void TakeReply(PeerReply&& reply);
+  void TakeReply(std::shared_ptr<Routed> routed, PeerReply&& reply);
   void BeginFence(uint32_t partition);
   void NoteAwake(int64_t now_ms);
   // The earliest time at which the attempt may have ended.
@@ -329,8 +331,8 @@ class Router {
   void JudgeLost(Lane* lane);
 
   RouterHost* const host_;
-  std::map<uint32_t, Lane> lanes_;                               // by partition
-  absl::flat_hash_map<uint64_t, std::shared_ptr<Routed>> sent_;  // by id
+  std::map<uint32_t, Lane> lanes_;  // by partition
+  Sent sent_;
   // Replies without effects to requests that are still in sent_, by the id that each waits for.
   absl::flat_hash_map<uint64_t, PeerReply> early_;
   size_t early_bytes_ = 0;
