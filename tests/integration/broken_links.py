@@ -6,7 +6,7 @@ import time
 
 from bystanders import logs_replies
 from distributed_loads import multi
-from harness import PATIENCE, ReplyError, Server, equal, main, ports, test, wait_for
+from harness import PATIENCE, Server, equal, main, ports, test, wait_for
 from nodes import cluster, lead_all, members, node, node_id, raft, voters
 from relay import Relay, behind, follower_and_leader
 from resp import encode
