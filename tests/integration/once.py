@@ -544,7 +544,7 @@ def a_node_repeats_none_whose_receipt_has_ended():
 
 @long
 @test
-def a_repetition_that_waits_at_the_next_leader_until_its_receipt_has_ended_is_in_doubt():
+def a_request_that_waits_for_the_next_leader_until_its_receipt_has_ended_is_done_once():
     keep_s = 4 * SLOWNESS
     nodes = cluster(5, partitions=2, cores=1, rebalance="no", busy_reply_threshold=600_000, cluster_retry_timeout=60_000)
     leader, asked, *rest = nodes
@@ -579,10 +579,11 @@ def a_repetition_that_waits_at_the_next_leader_until_its_receipt_has_ended_is_in
         assert script.is_silent(ended - time.monotonic() + 0.1), "the receipts end meanwhile"
         with following.client() as c:
             wait_for("it can be ended", lambda: c.ask("SCRIPT", "KILL") == "OK")
-        for c, commands in zip(clients, requests):
-            reply = c.read_n(len(commands))[-1]
-            assert str(reply).startswith("INDOUBT"), reply
-        assert set(watcher("MGET", *counters)) <= {None, b"1"}, "it was done twice"
+        # The receipts can't tell any more whether they were applied, but the log can.
+        plain, single, double = (c.read_n(len(commands))[-1] for c, commands in zip(clients, requests))
+        equal((plain, single), (1, ["OK", 1]))
+        assert double in (["OK", 1, b"0"], ["OK", 1, b"1"]), double  # before the second MSET, or after it
+        equal(watcher("MGET", *counters), [b"1"] * 3)
 
 
 @test
