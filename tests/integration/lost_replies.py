@@ -9,7 +9,7 @@ import time
 from bystanders import CALM, logs_replies, lost_writes
 from distributed_loads import multi
 from harness import PATIENCE, Client, Server, equal, main, test, wait_for
-from nodes import cluster, lead_all, node_id, paused, raft
+from nodes import cluster, lead_all, node_id, paused, raft, spread_leaders
 from relay import Relay, follower_and_leader
 from resp import encode
 from slots import key_of
@@ -223,6 +223,23 @@ def blocking_reads_outlast_a_short_loss_of_the_majority():
             began = time.monotonic()
             is_error(c.ask("XREAD", "BLOCK", 0, "STREAMS", A, "1-1"), "CLUSTERDOWN")
             assert time.monotonic() - began > 4
+
+
+@test
+def so_does_one_that_waits_at_two_leaders():
+    first, second, asked = nodes = cluster(partitions=4, rebalance="no", cluster_retry_timeout=200)
+    spread_leaders(nodes)
+    with asked.client(timeout=10 * PATIENCE) as waiter, asked.client() as c:
+        waiter.send("BLPOP", A, B, 0)
+        for leader in (first, second):
+            with leader.client() as there:
+                wait_for("it waits there", lambda there=there: awaited_keys(there) == 1)
+        with paused(first):
+            second.kill()
+            assert waiter.is_silent(1), "it waits for longer than cluster-retry-timeout"
+        wait_for("there is a leader", lambda: c.ask("MSET", A2, 1, B + "x", 1) == "OK" and c.ask("EXISTS", A, B) == 0)
+        c("RPUSH", B, "job")
+        equal(waiter.read(), [B.encode(), b"job"])
 
 
 @test

@@ -54,8 +54,10 @@ bool Router::FollowsReturned(const Routed& routed) const {
 // ---- Lost leaders
 
 Router::Grace Router::GraceOf(const Routed& routed, std::span<const uint32_t> partitions) const {
+  // A step of a distributed transaction blocks, too. Its coordinator's request gets the grace.
+  if (!routed.blocks() || !routed.request.IsCommand()) return Grace::kNone;
   // A null would have to be in the receipt.
-  if (!routed.blocks() || routed.request.once.has_value()) return Grace::kNone;
+  if (routed.request.once.has_value()) return Grace::kNone;
   if (draining_ || host_->RetryTimeoutMs() == 0) return Grace::kNone;
   const PeerCommand& one = routed.request.commands[0];
   if (one.command->timeout_ms == nullptr) return Grace::kNone;
