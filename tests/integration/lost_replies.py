@@ -219,8 +219,10 @@ def blocking_reads_outlast_a_short_loss_of_the_majority():
         c.pipeline([("RPUSH", A2, "job", "job"), ("XADD", A, "1-1", "f", "v")])
         equal([client.read()[-1] for client in clients[len(brief) : -1]], [b"job", b"job"])
         equal(clients[-1].read()[0][1], [[b"1-1", [b"f", b"v"]]])
+        lead_all(leader, 4)
+        began = time.monotonic()
         with paused(nodes[1]), paused(nodes[2]):
-            began = time.monotonic()
+            wait_for("it has stepped down", lambda: raft(leader, "partition_0")["role"] != "leader")
             is_error(c.ask("XREAD", "BLOCK", 0, "STREAMS", A, "1-1"), "CLUSTERDOWN")
             assert time.monotonic() - began > 4
 
