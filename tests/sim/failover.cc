@@ -27,8 +27,7 @@ void World::FailLeader(Machine* leader) {
 }
 
 bool World::RunUntilCalm(uint64_t crashes) {
-  constexpr uint64_t kLongestUs = 90'000'000;
-  const uint64_t deadline_us = now_us_ + kLongestUs;
+  const uint64_t deadline_us = now_us_ + kConvergeUs;
   // A store's fault may still have been to come, and its node's clients get no replies.
   while (report_.violation.empty() && Crashes() == crashes) {
     if (bystanders_->idle() && cut_.empty() && Converged()) return true;
@@ -100,7 +99,10 @@ void World::CheckFailover() {
     return report_.Violation("a client has noticed a failover: " + bystanders_->first_error());
   }
   bystanders_->ReadLists(Leader(partition)->id());
-  if (!RunUntilCalm(crashes_with_fault) || !bystanders_->first_error().empty()) return;
+  if (!RunUntilCalm(crashes_with_fault)) return;
+  if (!bystanders_->first_error().empty()) {
+    return report_.Violation("a read after a failover has failed: " + bystanders_->first_error());
+  }
   if (const std::string why = bystanders_->WhyNotExact(); !why.empty()) {
     return report_.Violation("after a failover " + why);
   }

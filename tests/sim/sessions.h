@@ -32,9 +32,9 @@ class Sessions {
 
   // The reply to a request of a connection. A second one ends the process.
   void Answer(const engine::ReplyAddress& place, std::string bytes);
-  // See engine::PartitionHost.
   // For mutants: runs the request once more, instead of answering it. False: it can't.
   bool Repeat(const engine::ReplyAddress& place);
+  // See engine::PartitionHost.
   void Deliver(const engine::ReplyAddress& place, std::string bytes);
   void Requeue(engine::BlockedRequest request);
 

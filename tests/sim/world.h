@@ -34,6 +34,9 @@ namespace holdfast::sim {
 constexpr uint64_t kViewUs = 100'000;        // at most, mostly, until a node's view is renewed
 constexpr uint64_t kLookUs = 100'000;        // between two looks whether something is over
 constexpr uint64_t kLateViewUs = 3'000'000;  // at most, sometimes
+// How long a repaired group may take to converge: snapshots that were given up begin again after
+// ten seconds.
+constexpr uint64_t kConvergeUs = 90'000'000;
 
 // The clocks of one machine: they run at a rate of their own, and the wall clock jumps.
 class MachineClock final : public Clock {

@@ -6,13 +6,6 @@
 #include "world.h"
 
 namespace holdfast::sim {
-namespace {
-
-// How long a repaired group may take to converge: snapshots that were given up begin again after
-// ten seconds.
-constexpr uint64_t kConvergeUs = 90'000'000;
-
-}  // namespace
 
 void World::Repair() {
   repaired_ = true;
