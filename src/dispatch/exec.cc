@@ -1,6 +1,7 @@
 // EXEC: what MULTI queued runs as one transaction, here or elsewhere.
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -19,6 +20,7 @@
 #include "dispatch/way_facts.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
+#include "partition/run_request.h"
 #include "request/errors.h"
 #include "request/once.h"
 #include "resp/writer.h"
@@ -55,19 +57,24 @@ bool MayRun(const Client& client, const QueuedCommand& queued) {
          CheckAcl(*client.user, queued.request()).allowed();
 }
 
+// A subscription in the transaction is a session command, and has to keep its place among the
+// messages.
+bool MayPublishOnPartition(const Client& client, const std::vector<QueuedCommand>& all) {
+  const auto needs_session = [&client](const QueuedCommand& queued) {
+    return Publishes(queued) ? !MayRun(client, queued) : queued.command->has(kPubsub);
+  };
+  return std::ranges::any_of(all, Publishes) && std::ranges::none_of(all, needs_session) &&
+         client.core->AllRead(kProtocolWithOrderedMessages);
+}
+
 // A script's messages leave its partition at the commit, before session commands run. So if a
-// script follows a PUBLISH, the partition publishes both. But a subscription in the transaction is
-// a session command too, and has to keep its place among the messages.
+// script follows a PUBLISH, the partition publishes both.
 bool PublishesOnPartition(const Client& client, const std::vector<QueuedCommand>& all) {
   const auto first = std::ranges::find_if(all, Publishes);
   const auto may_publish = [](const QueuedCommand& queued) {
     return RunsScript(*queued.command) && queued.refusal.empty();
   };
-  const auto needs_session = [&client](const QueuedCommand& queued) {
-    return Publishes(queued) ? !MayRun(client, queued) : queued.command->has(kPubsub);
-  };
-  return std::any_of(first, all.end(), may_publish) && std::ranges::none_of(all, needs_session) &&
-         client.core->AllRead(kProtocolWithOrderedMessages);
+  return std::any_of(first, all.end(), may_publish) && MayPublishOnPartition(client, all);
 }
 
 // A SELECT that the user may not run any more changes nothing for the commands after it.
@@ -116,7 +123,9 @@ void ReplyTransaction(Client* client, const TransactionRequest& transaction, Par
   // Session commands may subscribe the client and publish to it: messages come after the reply.
   const PubSub::AfterReply after_reply(client);
   TransactionGate gate;
-  if (partition != nullptr) gate = {partition, result->gate, result->is_write};
+  // The head of the array may leave at once, so all of it is lost with the leadership.
+  if (partition != nullptr)
+    gate = {partition, {result->gate.index, result->gate.round}, result->is_write};
   resp::Writer(client->replies.Begin(nullptr), client->protocol).Array(transaction.queued.size());
   FinishReply(client);
   size_t next = 0;
@@ -323,21 +332,64 @@ bool AwaitsCommit(const TransactionRequest& transaction) {
           std::ranges::none_of(transaction.queued, Publishes));
 }
 
+// How a transaction that has run becomes an operation, if it is undone.
+struct Repetition {
+  KeptRequests::Describer describe;  // null: it has no points (ExecResult::has_points)
+  size_t bytes = 0;
+};
+
+// For a transaction that ran at once.
+Repetition RepetitionOf(const std::shared_ptr<TransactionRequest>& transaction, uint32_t partition,
+                        const Once* once, const ExecResult& result) {
+  if (!result.has_points()) return {};
+  std::optional<Once> name;
+  if (once != nullptr) name = *once;
+  size_t bytes = 0;
+  for (const QueuedCommand& one : transaction->queued) bytes += one.args.MemoryBytes();
+  auto describe = [transaction, partition, name](const Client& client) {
+    return DescribeExec(client, transaction, partition, PeerRequestType::kTransaction,
+                        name.has_value() ? &*name : nullptr);
+  };
+  return {std::move(describe), bytes};
+}
+
+// For one that `operation` has run, and has the commands of.
+Repetition RepetitionOf(const std::shared_ptr<TransactionRequest>& transaction,
+                        const Operation& operation, const ExecResult& result) {
+  if (!result.has_points()) return {};
+  auto describe = [transaction, ended = operation.shared_from_this()](const Client& client) {
+    const PeerRequest& kept = ended->request;
+    Operation::Description description = DescribeExec(client, transaction, kept.partition,
+                                                      kept.type, kept.once ? &*kept.once : nullptr);
+    description.request.commands = std::vector(kept.commands);
+    description.request.watched = kept.watched;
+    return description;
+  };
+  return {std::move(describe), operation.request.MemoryBytes()};
+}
+
+// Keeps a transaction whose reply is the client's last. REQUIRES: that reply is in one piece.
+void KeepExec(Client* client, const TransactionRequest& transaction, Repetition repetition) {
+  // Its session commands would run after the client's later requests.
+  if (repetition.describe == nullptr || HasSessionCommands(transaction.queued)) return;
+  KeepRequest(client, std::move(repetition.describe), repetition.bytes);
+}
+
 void AnswerMultiPartitionExec(Client* client,
                               const std::shared_ptr<TransactionRequest>& transaction,
-                              const ExecResult& result, std::vector<std::string> replies) {
+                              const ExecResult& result, std::vector<std::string> replies,
+                              Repetition repetition) {
   if (!result.refusal.empty()) return ReplyRefused(client, result.refusal);
-  if (result.executed && HasSessionCommands(transaction->queued)) {
-    WhenFinal(
-        client, result,
-        [transaction, replies = std::move(replies)](Client* owner, std::string_view error) mutable {
-          PeerReply outcome;
-          outcome.error = error;
-          const size_t count = replies.size();
-          outcome.replies = std::move(replies);
-          ReplyOutcome(owner, *transaction, count, /*slot=*/0, std::move(outcome));
-        });
-    return;
+  if (HasSessionCommands(transaction->queued) && (result.executed || result.has_points())) {
+    auto reply = [transaction, outcome = OutcomeOf(result, std::move(replies)),
+                  describe = std::move(repetition.describe)](Client* owner,
+                                                             const Passage& passage) mutable {
+      if (passage.is_undone) return StartExec(owner, describe(*owner));
+      if (!passage.error.empty()) outcome.error = passage.error;
+      const size_t count = outcome.replies.size();
+      ReplyOutcome(owner, *transaction, count, /*slot=*/0, std::move(outcome));
+    };
+    return WhenFinal(client, result, std::move(reply));
   }
   std::string bytes;
   resp::Writer writer(&bytes, client->protocol);
@@ -349,6 +401,7 @@ void AnswerMultiPartitionExec(Client* client,
     writer.NullArray();
   }
   AnswerMultiPartition(client, result, std::move(bytes));
+  KeepExec(client, *transaction, std::move(repetition));
 }
 
 // What is queued, or watched, is in several partitions.
@@ -368,7 +421,8 @@ void RunMultiPartitionExec(Client* client, const std::shared_ptr<TransactionRequ
                                  std::vector<std::string> replies) {
     Client* const owner = home->FindClient(own.reply.client);
     if (owner == nullptr) return;
-    AnswerMultiPartitionExec(owner, transaction, result, std::move(replies));
+    AnswerMultiPartitionExec(owner, transaction, result, std::move(replies),
+                             RepetitionOf(transaction, own, result));
     WaitForAnnouncement(owner, first, result);
   };
   StartExec(client, std::move(description));
@@ -419,13 +473,17 @@ bool RunExecAtOnce(Client* client, Way way, uint32_t id,
   } else if (!result.refusal.empty()) {
     ReplyRefused(client, result.refusal);
   } else if (locks_core || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
-    AnswerMultiPartitionExec(client, transaction, result, std::move(replies));
-    WaitForAnnouncement(client, partition, result);
-  } else if (result.executed) {
-    ReplyTransaction(client, *transaction, partition, &result, std::move(replies));
+    AnswerMultiPartitionExec(client, transaction, result, std::move(replies),
+                             RepetitionOf(transaction, id, once, result));
     WaitForAnnouncement(client, partition, result);
   } else {
-    ReplyAborted(client, partition, result);
+    if (result.executed) {
+      ReplyTransaction(client, *transaction, partition, &result, std::move(replies));
+    } else {
+      ReplyAborted(client, partition, result);
+    }
+    KeepExec(client, *transaction, RepetitionOf(transaction, id, once, result));
+    WaitForAnnouncement(client, partition, result);
   }
   return true;
 }
@@ -463,6 +521,12 @@ void RunTransaction(Client* client, const Command& exec) {
       client->core->forwarding().Unwatch(std::move(transaction->watched));
       return Reject(client, &exec, kCrossSlot);
     case Way::kHere:
+      // Then no part of the reply leaves before the commit (AwaitsCommit), so it can run again. But
+      // with ONCE the commands on the partition are part of its name.
+      transaction->publishes_on_partition |= once == nullptr &&
+                                             client->core->engine().in_cluster() &&
+                                             MayPublishOnPartition(*client, transaction->queued);
+      [[fallthrough]];
     case Way::kLockedCore:
       if (RunExecAtOnce(client, way, id, transaction, once)) return;
       [[fallthrough]];

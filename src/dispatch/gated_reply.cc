@@ -6,27 +6,21 @@
 #include "dispatch/dispatcher.h"
 #include "dispatch/gather.h"
 #include "engine/core.h"
-#include "engine/route/finality.h"
+#include "request/errors.h"
 
 namespace holdfast::engine {
 namespace {
 
-void WaitForGates(const Client& client, const std::vector<PartitionGate>& waits, bool is_write,
-                  AfterGates then) {
-  Core* const home = client.core;
-  WhenGatesOpen(home->forwarding(), home->number(), waits, is_write,
-                [home, id = client.id, then = std::move(then)](std::string_view lost) mutable {
-                  if (Client* const owner = home->FindClient(id)) then(owner, lost);
-                });
-}
-
 void FillWhenFinal(Client* client, uint64_t slot, const std::vector<PartitionGate>& waits,
                    bool is_write, std::string bytes) {
-  WaitForGates(*client, waits, is_write,
-               [slot, bytes = std::move(bytes)](Client* owner, std::string_view error) {
-                 owner->ReplyArrived(slot,
-                                     error.empty() ? bytes : "-" + std::string(error) + "\r\n");
-               });
+  Core* const home = client->core;
+  const ReplyAddress place{home->number(), client->id, slot};
+  auto fill = [home, place, bytes = std::move(bytes)](const Passage& passage) mutable {
+    if (passage.is_undone && home->forwarding().RunAgain(place, passage.stands_in_part)) return;
+    const std::string_view error = passage.is_undone ? kOvertaken : passage.error;
+    home->Deliver(place, error.empty() ? std::move(bytes) : PeerReply::Error(error).TakeBytes());
+  };
+  WhenGatesOpen(home->forwarding(), home->number(), waits, is_write, std::move(fill));
 }
 
 }  // namespace
@@ -63,12 +57,15 @@ void WhenFinal(Client* client, const ExecResult& result, AfterGates then) {
   const std::vector<PartitionGate> waits = GatesOf(client->core->forwarding(), result);
   if (waits.empty()) return then(client, {});
   client->Hold();
-  WaitForGates(*client, waits, result.is_write,
-               [then = std::move(then)](Client* owner, std::string_view error) mutable {
-                 owner->Release();
-                 then(owner, error);
-                 owner->GateOpened();
-               });
+  Core* const home = client->core;
+  auto go_on = [home, id = client->id, then = std::move(then)](const Passage& passage) mutable {
+    Client* const owner = home->FindClient(id);
+    if (owner == nullptr) return;
+    owner->Release();
+    then(owner, passage);
+    owner->GateOpened();
+  };
+  WhenGatesOpen(home->forwarding(), home->number(), waits, result.is_write, std::move(go_on));
 }
 
 }  // namespace holdfast::engine

@@ -7,22 +7,21 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "engine/client/client.h"
+#include "engine/route/finality.h"
 #include "partition/exec_result.h"
 
 namespace holdfast::engine {
 
-using AfterGates = absl::AnyInvocable<void(Client* client, std::string_view error)>;
+using AfterGates = absl::AnyInvocable<void(Client* client, const Passage& passage)>;
 
 // Appends the reply to the client's queue of replies.
 void AnswerMultiPartition(Client* client, const ExecResult& result, std::string bytes);
 // Puts the reply into the place `slot`, which is reserved for it.
 void AnswerMultiPartitionAt(Client* client, uint64_t slot, const ExecResult& result,
                             std::string bytes);
-// Calls `then` when the reply may leave. Its `error` replaces the reply, unless it is empty. The
-// client's next request waits until then.
+// Calls `then` when the reply may leave, or never will. The client's next request waits until then.
 void WhenFinal(Client* client, const ExecResult& result, AfterGates then);
 
 }  // namespace holdfast::engine

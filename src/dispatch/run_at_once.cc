@@ -58,10 +58,15 @@ void RunBlocking(Client* client, Partition* partition, const Request& request,
                          client->reply_mode == ReplyMode::kOn &&
                          client->replies.TakeBack(reply.slot);
   client->NeedsNoWait(bytes.size());
-  if (!is_queued)
-    return partition->DeliverAt(result.gate, result.is_write, reply, std::move(bytes));
-  client->replies.Begin(partition)->append(bytes);
-  FinishReply(client, partition, result);
+  if (is_queued) {
+    client->replies.Begin(partition)->append(bytes);
+    FinishReply(client, partition, result);
+  } else {
+    partition->DeliverAt(result.gate, result.is_write, reply, std::move(bytes));
+  }
+  if (result.has_points()) {
+    KeepCommand(client, request, partition->id(), /*is_multi_partition=*/false);
+  }
 }
 
 // The request was suspended (partition/fiber/long_runs.h). The client's next one is taken when the
@@ -112,6 +117,9 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
       SharedBytes value = partition->TakeLeftValue();
       if (client->reply_mode == ReplyMode::kOn) client->replies.EndWith(std::move(value));
     }
+  }
+  if (result.gate.point.is_set()) {
+    KeepCommand(client, request, partition->id(), /*is_multi_partition=*/false);
   }
   if (result.announces) WaitForAnnouncement(client, partition, result);
 }

@@ -53,6 +53,21 @@ void RouteCommand(Client* client, const Command& command, Args args, uint32_t id
   if (client->series_bytes != 0 || operation->IsExclusive()) GoOnOrHold(client, operation.get());
 }
 
+void KeepMultiPartitionCommand(Client* client, const Operation& operation) {
+  const PeerRequest& request = operation.request;
+  const PeerCommand& one = request.commands[0];
+  if (!operation.borrowed().empty()) {
+    return KeepCommand(client, {one.command, operation.borrowed(), one.db}, request.partition,
+                       /*is_multi_partition=*/true, operation.reply_slot());
+  }
+  auto describe = [ended = operation.shared_from_this()](const Client& owner) {
+    const PeerRequest& kept = ended->request;
+    return DescribeAgain(owner, PeerCommand(kept.commands[0]),
+                         {kept.partition, true, static_cast<uint8_t>(kept.protocol)}, kept.once);
+  };
+  KeepRequest(client, std::move(describe), request.MemoryBytes(), operation.reply_slot());
+}
+
 // A command with the facts about it, and where it goes.
 struct Target {
   RequestFacts facts;
@@ -66,9 +81,12 @@ struct Target {
   const Command& command = *target.facts.command;
   switch (way) {
     case Way::kSession:
+      // It reads a history, and may do so before an earlier write runs again.
+      if (command.route != Route::kSession) client->OvertakeKept();
       RunSession(client, command, args);
       return true;
     case Way::kOwnSteps:
+      client->OvertakeKept();
       return command.send(client, command, args);
     case Way::kCopies:
       return ReadFromCopies(client, command, args);
@@ -77,6 +95,7 @@ struct Target {
                                target.where.Partitions(client->core->engine().map()));
       return true;
     case Way::kEachPartition:
+      client->OvertakeKept();
       RunOnManyPartitions(client, command, args);
       return true;
     case Way::kRefused:
@@ -188,11 +207,15 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
       replies = {PeerReply::Error(result.refusal).TakeBytes()};
     }
     if (own.reply_slot() != 0) {
-      return AnswerMultiPartitionAt(owner, own.reply_slot(), result, std::move(replies[0]));
+      AnswerMultiPartitionAt(owner, own.reply_slot(), result, std::move(replies[0]));
+    } else {
+      AnswerMultiPartition(owner, result, std::move(replies[0]));
+      WaitForAnnouncement(owner, first, result);
     }
-    AnswerMultiPartition(owner, result, std::move(replies[0]));
-    WaitForAnnouncement(owner, first, result);
+    if (result.has_points()) KeepMultiPartitionCommand(owner, own);
   };
+  // Only its own operation can take a search to several leaders.
+  if (when_apart != nullptr && core->engine().in_cluster()) description.answer_gated = nullptr;
   if (slot == 0) {
     description.answer = [core, when_apart](const Operation& own, PeerReply reply) {
       Client* const owner = core->FindClient(own.reply.client);

@@ -363,6 +363,12 @@ void Core::LoseGates(Partition* partition) {
   }
 }
 
+void Core::AdoptGated() {
+  for (const auto* clients : {&clients_, &internal_clients_}) {
+    for (const auto& [id, client] : *clients) AdoptKeptRequests(client);
+  }
+}
+
 bool Core::MayAnswerReadsEarly() const {
   return !engine_->in_cluster() && config_.notify_key_events == 0;
 }

@@ -158,6 +158,8 @@ class Core final : private CoreLoop,
   uint64_t sends_together() const { return send_ring_ == nullptr ? 0 : send_ring_->calls(); }
   // See PartitionHost::GatesLost.
   void LoseGates(Partition* partition);
+  // See RouteHost.
+  void AdoptGated();
   // Bytes that this core's clients hold, without replicas. Changed by the clients' sessions; any
   // thread may read.
   std::atomic<uint64_t> client_bytes{0};

@@ -118,6 +118,14 @@ class CoreRouteHost final : public RouteHost {
     client->ReplyArrived(routed.reply.slot, reply.TakeBytes());
   }
 
+  void AdoptGated() override { core_.AdoptGated(); }
+
+  void OvertakeGated(uint64_t id, uint64_t slot) override {
+    Client* const client = core_.FindClient(id);
+    if (client == nullptr) return;
+    slot == 0 ? client->OvertakeKept() : client->replies.kept().Overtake(slot);
+  }
+
   void Release(uint64_t id) override {
     if (Client* const client = core_.FindClient(id)) {
       client->GateOpened();

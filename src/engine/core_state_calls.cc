@@ -68,9 +68,11 @@ void CoreState::Requeue(Partition* partition, BlockedRequest request) {
   const uint32_t home = request.address.core;
   auto give = [id = partition->id(), request = std::move(request)](Core& core) mutable {
     if (core.forwarding().Requeue(&request)) return;
-    if (Client* client = core.FindClient(request.address.client)) {
-      ForwardFollowerRead(client, id, std::move(request));
-    }
+    Client* const client = core.FindClient(request.address.client);
+    if (client == nullptr) return;
+    if (request.command != nullptr) return ForwardFollowerRead(client, id, std::move(request));
+    // It is undone, and has no operation.
+    client->ReplyArrived(request.address.slot, PeerReply::Error(kOvertaken).TakeBytes());
   };
   if (home == number_) return AtOwner(std::move(give));
   Post(home, [there = &engine_->core(home), give = std::move(give)]() mutable { give(*there); });
@@ -94,7 +96,10 @@ void CoreState::RepartitionGoesOn() { engine_->repartitions().Wake(); }
 
 void CoreState::PublishKeyEvent(const KeyEvent& event) { own().pubsub().PublishKeyEvent(event); }
 
-void CoreState::GatesLost(Partition* partition) { own().LoseGates(partition); }
+void CoreState::GatesLost(Partition* partition) {
+  if (partition->former_term().is_unheard()) own().forwarding().OnStepDown(partition);
+  own().LoseGates(partition);
+}
 
 void CoreState::StandingChanged(Partition* partition) {
   Core& core = own();
@@ -108,8 +113,12 @@ void CoreState::StandingChanged(Partition* partition) {
   standing.NoteCopy(has_copy);
   standing.NoteTerm(partition->replica()->term());
   if (is_own) standing.NoteLeaderTerm(partition->replica()->term());
-  standing.NoteLeader(is_own ? partition->replica()->group().leader() : heard_leaders_[id],
-                      partition->ready());
+  if (partition->former_term().is_unheard()) {
+    standing.NoteLeader(raft::kNoNode, /*leads=*/false);
+  } else {
+    standing.NoteLeader(is_own ? partition->replica()->group().leader() : heard_leaders_[id],
+                        partition->ready());
+  }
   if (core.peer_events.on_standing) core.peer_events.on_standing(*partition);
   if (!map.Serves(id)) {
     RepartitionGoesOn();

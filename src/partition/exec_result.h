@@ -43,11 +43,12 @@ struct ExecResult {
   Repeat repeat = Repeat::kNo;  // with a refusal
   bool announces = false;       // there are tasks of ExecContext::WhenCommitted
 
-  // The gate of those tasks.
-  Gate AnnounceGate() const {
-    Gate announce;
-    announce.index = gate.index;
-    return announce;
+  // The gate of those tasks. What a read announces needs no proof that this node still leads,
+  // unless the read may run again.
+  Gate AnnounceGate() const { return gate.point.is_set() ? gate : Gate{gate.index}; }
+  // Whether the request may yet be undone, and run again (partition/reply/former_term.h).
+  bool has_points() const {
+    return gate.point.is_set() || (!others.empty() && others.front().gate.point.is_set());
   }
   // The gates that the reply still waits for. REQUIRES: the core locks of their partitions.
   std::vector<PartitionGate> ClosedGates() const;

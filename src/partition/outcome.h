@@ -16,6 +16,8 @@ class LocalTxn;
 
 struct Outcome {
   uint64_t index = 0;  // the last entry that a reply depends on
+  // The client of this node whose reply can outlive the leadership (FormerTerm::Mark); 0: none.
+  uint64_t client = 0;
   bool wrote = false;
   bool needs_round = false;  // also with `reads: local`: see ExecContext::RenewLease
   bool blocked = false;

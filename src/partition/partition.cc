@@ -157,6 +157,8 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   context.local_txn_ = outcome->local_txn;
   context.RunHandler();
   if (caller.attempt.is_set()) AddFactsForNote(request, *keyspace_, context.saw_memory_, outcome);
+  // Commands on a numbered partition may act outside its log.
+  outcome->client = request.command->route == Route::kPartition ? 0 : caller.client;
   if (context.postponed_) {
     CHECK(!context.emitted() && out->size() == begin);
     outcome->postponed = true;
@@ -269,15 +271,19 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
     result.gate.round = reads_.open_round();
     reads_.UseRound();
   }
+  if (former_term_.is_possible() && outcome.client != 0) {
+    former_term_.Mark(outcome.client, has_entry, &result.gate);
+    // A long reply is written before it waits, and by then the log may have told.
+    if (outcome.deferred) result.gate.point = {};
+  }
   // By itself: with what others get of it, the entry might be longer than the log takes.
   if (batch_.full()) ProposeBatch();
   // Before another request runs: what has come to a key is for those that wait for it.
   waits_.ServeReadyKeys();
   if (!outcome.committed.empty()) {
-    // Its index alone: what a read announces needs no proof that this node still leads.
     result.announces = true;
     auto tasks = std::make_unique<CommittedTasks>(std::move(outcome.committed));
-    if (result.AnnounceGate().index > commit_index_) {
+    if (!IsOpen(result.AnnounceGate())) {
       WaitAt(result.AnnounceGate(), std::move(tasks));
     } else {
       // Not in the middle of the reply, but before any reply leaves.
@@ -429,6 +435,7 @@ ExecResult Partition::ExecuteTransaction(std::span<const Request> requests, cons
   if (txn != nullptr) Histories::BeginTogether(txn->partitions());
   Outcome outcome;
   outcome.local_txn = txn;
+  outcome.client = caller.client;
   Caller inside = caller;
   inside.in_transaction |= txn == nullptr;
   inside.now_ms = host_->NowMs();

@@ -20,6 +20,7 @@
 //     Participant   distributed transactions       WaitQueue        requests that can't run yet
 //     Handover      keys in memory at a transfer   IndexUpkeep      search indexes
 //     Notes         replies in the log             DeferredReplies  long searches
+//     FormerTerm    replies after stepping down
 //
 // One thread at a time: that of the owning core, or the holder of its core lock
 // (engine/core_lock.h). A simulation drives it without one.
@@ -61,6 +62,7 @@
 #include "partition/outcome.h"
 #include "partition/partition_host.h"
 #include "partition/partition_options.h"
+#include "partition/reply/former_term.h"
 #include "partition/reply/gate.h"
 #include "partition/reply/key_event_queue.h"
 #include "partition/reply/notes.h"
@@ -126,6 +128,8 @@ class Partition : public replica::StateMachine {
   ApplyQueue& apply_queue() { return apply_queue_; }
   ReadRounds& reads() { return reads_; }
   Notes& notes() { return notes_; }
+  FormerTerm& former_term() { return former_term_; }
+  const FormerTerm& former_term() const { return former_term_; }
   Eviction& eviction() { return eviction_; }
   MaxmemoryPolicy PolicyOf(uint32_t db) const {
     return host_->config().PolicyOf(keyspace_->map().IsInMemory(db));
@@ -202,14 +206,16 @@ class Partition : public replica::StateMachine {
   void WaitAt(const Gate& gate, std::unique_ptr<GateWaiter> waiter);
   // WakeClient(client) will be called once when the gate is open.
   void WakeAt(const Gate& gate, uint64_t client);
-  // Delivers `bytes` to `address` when the gate is open; INDOUBT/TRYAGAIN when it can't open.
-  void DeliverAt(const Gate& gate, bool is_write, const ReplyAddress& address, std::string bytes);
+  // Delivers `bytes` to `address` when the gate is open; INDOUBT/TRYAGAIN when it can't open. A
+  // request that is undone goes to PartitionHost::Requeue instead, with `args` if it was blocked.
+  void DeliverAt(const Gate& gate, bool is_write, const ReplyAddress& address, std::string bytes,
+                 OwnedArgs args = {});
   // The same for the reply of the request that was executed last, which is suspended.
   void DeliverWhenOver(const ReplyAddress& address);
   // The waiter is told at the end of this turn, by the core's own thread.
   void Announce(std::unique_ptr<GateWaiter> waiter);
   // Clients and others that wait for gates.
-  size_t waiting() const { return gates_.size(); }
+  size_t waiting() const { return gates_.size() + former_term_.waiting(); }
   // Notes that the joint events are published; see PartitionHost::JoinKeyEvents.
   void EndJointEvents(const JointKeyEvents& joint);
 
@@ -463,7 +469,7 @@ class Partition : public replica::StateMachine {
   bool LeadIfReady();
   void GiveUpLeadership();
   void TransferLeadership();
-  void StepDown();
+  void StepDown(uint64_t term);
   void ForgetUncommitted();
   RebuildRequest UncommittedKeys() const;
   void ReadAgain(RebuildRequest request);
@@ -549,6 +555,7 @@ class Partition : public replica::StateMachine {
   WaitingRequests waits_{this, host_};
   Receipts receipts_{this, host_};
   Notes notes_{this, host_, &batch_};
+  FormerTerm former_term_{this, host_, &batch_, &touched_};
   Histories histories_{this, host_};
   Latches latches_{this, host_, &expirer_, &load_};
   Participant participant_{this, host_};

@@ -58,6 +58,7 @@ int64_t Partition::Tick() {
   more |= keyspace_->Divide(keyspace_->has_indexes() ? indexes_.MostDivided() : kDividedPerTick);
   more |= indexes_.Tick();
   notes_.Tick(now_ms);
+  former_term_.Tick(now_ms);
   if (!ready()) return more ? now_ms + 1 : 0;
   // While a request is suspended, everything has to stay as it left it.
   runs_.NoteTick();
@@ -127,6 +128,7 @@ void Partition::PlaceEmptyBatch() {
 // Also opens the gates of reads. `last`: of the entries that raft hands out; 0: none.
 void Partition::Commit(uint64_t commit_index, uint64_t last) {
   commit_index_ = commit_index;
+  former_term_.NoteMembers();
   if (leadership_.transferring()) host_->NeedsTurnEnd(this);
   if (last != 0) {
     handed_out_ = last;
@@ -195,8 +197,9 @@ void Partition::TakeCommitted() {
   for (uint64_t index = applied_index_ + 1; index <= handed_out_; ++index) {
     const raft::Entry& entry = replica_->EntryAt(index);
     if (entry.kind == raft::EntryKind::kConfiguration) job.membership = entry.payload;
-    if (entry.kind != raft::EntryKind::kData) continue;
-    const SharedBytes payload = apply_queue_.FinalPayload(entry);
+    const bool has_data = entry.kind == raft::EntryKind::kData;
+    const SharedBytes payload = has_data ? apply_queue_.FinalPayload(entry) : nullptr;
+    if (former_term_.is_open()) former_term_.Hear(entry, payload);
     if (payload == nullptr) continue;
     if (index > memory_index_) {
       const Status status = keyspace_->ApplyPayload(
@@ -220,9 +223,11 @@ void Partition::TakeCommitted() {
   job.applied_index = applied_index_;
   job.applied_term = replica_->TermAt(applied_index_);
   notes_.TellOrigins(job.applied_term);
+  const bool ends_former_term = former_term_.EndsBefore(job.applied_term) || is_sealed_for_good();
   job.terms = apply_queue_.TakeChangedTerms();
   host_->Persist(this, std::move(job));
   values_.NoteApplied();
+  if (former_term_.is_open() && ends_former_term) former_term_.Close();
   if (keyspace_->has_indexes()) indexes_.Schedule();
   if (!is_sealed()) return;
   // The children wait for their other members, which a round tells now what is committed.
@@ -245,7 +250,9 @@ std::vector<PartitionGate> ExecResult::ClosedGates() const {
 void Partition::DeliverWhenOver(const ReplyAddress& address) {
   runs_.WhenOver([this, address](const ExecResult& result, std::vector<std::string> replies) {
     if (result.refusal.empty()) {
-      DeliverAt(result.gate, result.is_write, address, std::move(replies[0]));
+      // Its arguments are gone, so it can't run again.
+      const Gate gate{result.gate.index, result.gate.round};
+      DeliverAt(gate, result.is_write, address, std::move(replies[0]));
     } else {
       host_->Deliver(address, "-" + std::string(result.refusal) + "\r\n");
     }
@@ -253,8 +260,9 @@ void Partition::DeliverWhenOver(const ReplyAddress& address) {
 }
 
 void Partition::DeliverAt(const Gate& gate, bool is_write, const ReplyAddress& address,
-                          std::string bytes) {
-  WaitAt(gate, std::make_unique<RemoteReply>(host_, address, std::move(bytes), is_write));
+                          std::string bytes, OwnedArgs args) {
+  WaitAt(gate,
+         std::make_unique<RemoteReply>(this, address, std::move(bytes), is_write, std::move(args)));
 }
 
 void Partition::WaitAt(const Gate& gate, std::unique_ptr<GateWaiter> waiter) {

@@ -128,11 +128,11 @@ class PartitionHost {
   virtual void NoteRead(uint64_t /*reader*/, const Request&, const ChangePosition& /*seen*/) {}
   // Replies of this core's client may leave.
   virtual void WakeClient(uint64_t client) = 0;
-  // The partition lost its leadership: replies of this core's clients that wait for it become
-  // errors (ReplyQueue::LoseGates).
+  // The partition lost its leadership. Replies of this core's clients that wait for it go to its
+  // gates' queue if they can outlive that (Forwarding::OnStepDown), and else become errors.
   virtual void GatesLost(class Partition* partition) = 0;
   // The request has done nothing and can't be done here: the partition lost its leadership while it
-  // waited, or a follower can't answer it.
+  // waited, or a follower can't answer it. One that has run and is undone has no command.
   virtual void Requeue(class Partition* partition, BlockedRequest request) = 0;
   // The partition leads from now on, or follows another node.
   virtual void StandingChanged(class Partition* partition) = 0;

@@ -24,9 +24,10 @@ void Partition::OnStanding(const raft::Standing& standing) {
   }
   if (leadership_.EndsWith(standing)) {
     const bool has_led = leadership_.leads();
+    const uint64_t term = leadership_.term();
     // First: requests that are given back below must not run here again.
     leadership_.Lose();
-    if (has_led) StepDown();
+    if (has_led) StepDown(term);
   }
   leadership_.NoteTransfer(standing.transferring_to != raft::kNoNode || handover_.is_sent());
   if (leadership_.transferring()) values_.EndLoads();
@@ -68,6 +69,9 @@ bool Partition::LeadIfReady() {
   CHECK(applied_index_ == memory_index_ && batch_.empty() && proposed_.empty());
   // Damage is known from the start on, so this covers all requests of the leadership.
   CHECK_MSG(!replica_->group().is_damaged(), "a copy that awaits repair begins to serve");
+  // Its whole log is final now, and no effect of it is unheard.
+  former_term_.Close();
+  former_term_.NoteMembers();
   leadership_.Lead(host_->clock().MonotonicMs());
   reads_.GiveReadsBack();
   open_index_ = replica_->last_index() + 1;
@@ -132,7 +136,8 @@ void Partition::TransferLeadership() {
 // Memory has effects of entries that aren't committed, and the next leader may have other entries
 // in their place. So the keys that they touched are read again from the store. Entries that turn
 // out to be committed come again by the log (docs/design.md#a-leader-that-steps-down-forgets).
-void Partition::StepDown() {
+void Partition::StepDown(uint64_t term) {
+  const bool may_keep_memory = handover_.is_sent() || is_sealed();
   apply_queue_.ForgetOpenNeeds();
   reads_.Forget();
   const bool ends_later = runs_.EndsOnLocalTxn();
@@ -147,11 +152,12 @@ void Partition::StepDown() {
   // What is final is answered, though others may not be told of it any more.
   told_index_ = commit_index_;
   OpenGates();
-  std::vector<GateQueue::Item> lost;
-  gates_.TakeAll(&lost);
-  host_->GatesLost(this);
-  for (GateQueue::Item& item : lost) {
-    if (item.waiter != nullptr) item.waiter->OnGateLost(item.gate.index < open_index_);
+  former_term_.Begin(term);
+  host_->GatesLost(this);  // it may add waiters
+  std::vector<GateQueue::Item> closed;
+  gates_.TakeAll(&closed);
+  for (GateQueue::Item& item : closed) {
+    if (item.waiter != nullptr) former_term_.Take(std::move(item), may_keep_memory);
   }
   waits_.GiveBlockedBack();
   if (ends_later) {
@@ -268,6 +274,7 @@ std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspac
   all_touched_ = 0;
   waits_.ForgetServed();
   notes_.TellOfGap();
+  former_term_.GiveUp(LostWrite::kLogHasGap);
   for (CommitListener* listener : listeners_) listener->OnReplaced(*keyspace_);
   return keyspace;
 }

@@ -102,7 +102,7 @@ void RunRequest(Partition* partition, const PeerRequest& request, const Origin& 
       done(PeerReply());
       return;
     case PeerRequestType::kDistributed:
-      partition->participant().Take(*request.txn, request.attempt(), std::move(done));
+      partition->participant().Take(request, std::move(done));
       return;
     case PeerRequestType::kMultiPartitionCommand:
     case PeerRequestType::kMultiPartitionExec:

@@ -2,6 +2,7 @@
 // client's settings and rights.
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -22,6 +23,16 @@ struct ReplyAddress {
   uint64_t slot = 0;
   bool operator==(const ReplyAddress&) const = default;
 };
+
+// Replies that have shared a slot can get one each (ReplyQueue::Split): it has their position, from
+// 1 on, in its upper bits.
+inline constexpr int kSlotPartBits = 16;
+inline uint64_t SlotOfPart(uint64_t slot, uint64_t part) {
+  return part << (64 - kSlotPartBits) | slot;
+}
+inline bool IsEarlierSlot(uint64_t a, uint64_t b) {
+  return std::rotl(a, kSlotPartBits) < std::rotl(b, kSlotPartBits);
+}
 
 // The mark of a blocking write that went through a router (engine/route/router.h): the effects that
 // serve it name it as their author, so that the log tells whether it was served

@@ -165,6 +165,7 @@ enum class PeerOutcome : uint8_t {
   // To be sent again: nothing was modified, but the reply can't be confirmed; or what was, isn't
   // known to be committed, and the request is safe to repeat (PeerRequest::once).
   kLostRead = 3,
+  kUndone = 4,  // it has run, and the log lacks it (partition/reply/former_term.h). Never sent
 };
 
 struct PeerReply {

@@ -11,6 +11,7 @@ namespace holdfast::engine {
 
 Attempted AttemptedOf(const PeerReply& reply) {
   if (!reply.executed) return Attempted::kWaited;
+  if (reply.outcome == PeerOutcome::kUndone) return Attempted::kUndone;
   return reply.outcome == PeerOutcome::kLostRead ? Attempted::kUnconfirmed : Attempted::kNotRun;
 }
 
@@ -64,7 +65,8 @@ void RetryState::Begin(int64_t now_ms, PeerRequest* request) {
 
 std::string_view RetryState::End(Attempted how, int64_t now_ms, int64_t since_ms) {
   const bool is_unconfirmed = how == Attempted::kUnconfirmed;
-  was_void_ = how == Attempted::kOutlived || how == Attempted::kRecalled;
+  was_undone_ = how == Attempted::kUndone;
+  was_void_ = how == Attempted::kOutlived || how == Attempted::kRecalled || was_undone_;
   is_applied_ |= how == Attempted::kApplied;
   // Release 0.2.0 doesn't say that a request has only waited.
   if (how == Attempted::kWaited || (is_unconfirmed && kind_.blocks && kind_.repeat_for_ms == 0)) {

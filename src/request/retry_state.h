@@ -30,6 +30,7 @@ enum class Attempted : uint8_t {
   kUnconfirmed,  // it ran, and the leader stepped down before the gate opened
   kLost,         // the leader, or the link to it, vanished
   kCommitLost,   // the commit of its distributed transaction got no answer
+  kUndone,       // it ran at this node, which has stepped down, and the log lacks it
   // ---- A named attempt was lost, and the log has closed it.
   kOutlived,  // its term or group has ended without a note of it
   kRecalled,  // its recall is final without a note of it
@@ -78,6 +79,8 @@ class RetryState {
   bool may_have_run() const { return may_have_run_; }
   // Whether the last attempt may have run, but has changed nothing according to the log.
   bool was_void() const { return was_void_; }
+  // The same at this node, where the connection's later requests in the partition went with it.
+  bool was_undone() const { return was_undone_; }
 
   // ---- Attempts.
   bool MayBegin(int64_t now_ms) const {
@@ -124,6 +127,7 @@ class RetryState {
   bool may_have_run_ = false;
   bool is_applied_ = false;  // it has run for sure, and only its reply is unknown
   bool was_void_ = false;
+  bool was_undone_ = false;
   bool has_lost_leader_ = false;
   uint8_t recalls_ = 0;
   bool has_waited_ = false;

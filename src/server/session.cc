@@ -41,6 +41,9 @@ constexpr int64_t kLongestClosingMs = 60'000;
 constexpr size_t kMostUnreadBytes = size_t{16} << 20;
 // The same of one that has yet to log in: then it is closed.
 constexpr size_t kMostForStrangers = 64 * 1024;
+// Bytes of requests that have run, and are kept until their replies leave, before the next one
+// waits.
+constexpr size_t kMostKeptBytes = size_t{64} << 20;
 // Bytes of replies that one client may get in a turn. Then it is the others' turn, and the bytes
 // are sent while they are still in the processor's cache.
 constexpr size_t kMostTurnBytes = size_t{1} << 20;
@@ -352,7 +355,8 @@ bool Session::HasSentEnough() const {
 bool Session::MayReply() {
   const size_t ahead = OutputAhead();
   if (ahead >= kMostUnreadBytes || replies.bytes() >= kMostTurnBytes ||
-      replies.open_slots() >= kMostLateReplies || HasSentEnough()) {
+      replies.kept().bytes() >= kMostKeptBytes || replies.open_slots() >= kMostLateReplies ||
+      HasSentEnough()) {
     unread_ = true;
     return false;
   }
@@ -398,7 +402,8 @@ void Session::CountForUser(size_t bytes) const {
 
 void Session::ResumeWhenRead() {
   if (!unread_ || OutputAhead() > kMostUnreadBytes / 2 || replies.bytes() >= kMostTurnBytes ||
-      replies.open_slots() > kMostLateReplies / 2 || HasSentEnough()) {
+      replies.kept().bytes() >= kMostKeptBytes || replies.open_slots() > kMostLateReplies / 2 ||
+      HasSentEnough()) {
     return;
   }
   unread_ = false;

@@ -138,9 +138,9 @@ class Bystanders:
             for one in self.all:
                 one.close()
 
-    def go_on(self) -> None:
+    def go_on(self, but_at: Server | None = None) -> None:
         """Returns when each has made a whole round that began after the call."""
-        goals = [one.rounds + 2 for one in self.all]
+        goals = [0 if one.server is but_at else one.rounds + 2 for one in self.all]
         deadline = time.monotonic() + REPLY_S
         while any(one.rounds < goal for one, goal in zip(self.all, goals, strict=True)):
             if self.faults:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A leader is killed or falls silent, and clients at the other nodes that never retry see no error."""
+"""A leader is killed or falls silent, and clients at the nodes that live and never retry see no error."""
 
 # size: quick
 # also under: tsan
@@ -29,15 +29,16 @@ def when_the_leader_is_killed():
 
 @test
 def when_it_falls_silent_and_wakes_up():
-    leader, *survivors = nodes = cluster(partitions=2, cores=2, rebalance="no", **CALM)
+    nodes = cluster(partitions=2, cores=2, rebalance="no", **CALM)
+    leader = nodes[0]
     logs_replies(nodes)
     lead_all(leader, 2)
-    with Bystanders(survivors, 2).at_work() as clients:
+    with Bystanders(nodes, 2).at_work() as clients:
         with paused(leader):
-            clients.go_on()
+            clients.go_on(but_at=leader)
         wait_for("it follows", lambda: raft(leader)["role"] == "follower")
         clients.go_on()
-    check_verdicts(survivors)
+    check_verdicts(nodes)
 
 
 @test

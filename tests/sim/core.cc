@@ -51,6 +51,13 @@ void Core::Reply(const engine::Routed& routed, engine::PeerReply&& reply) {
   node_->sessions()->Answer(routed.reply, reply.TakeBytes());
 }
 
+void Core::AdoptGated() { node_->sessions()->AdoptGated(number_); }
+
+void Core::OvertakeGated(uint64_t client, uint64_t slot) {
+  if (node_->options().mutant != Mutant::kUndoneOvertaken)
+    node_->sessions()->Overtake(client, slot);
+}
+
 // ---- Messages and time
 
 void Core::Post(uint32_t core, Task task) {

@@ -56,6 +56,8 @@ class Core final : public engine::RouteHost, public engine::PeerLinks {
     then();
   }
   void Reply(const engine::Routed& routed, engine::PeerReply&& reply) override;
+  void AdoptGated() override;
+  void OvertakeGated(uint64_t client, uint64_t slot) override;
   void Release(uint64_t) override {}
 
   // ---- engine::PeerLinks

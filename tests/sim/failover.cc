@@ -1,5 +1,5 @@
-// At the end of a run one leader fails, and the clients of the other nodes (bystanders.h) must not
-// notice that, unless the world knows of something that ends the promise.
+// At the end of a run one leader fails, and the clients of the nodes that live (bystanders.h) must
+// not notice that, unless the world knows of something that ends the promise.
 #include <vector>
 
 #include "raft/membership.h"
@@ -8,14 +8,13 @@
 
 namespace holdfast::sim {
 
-void World::FailLeader(Machine* leader) {
+void World::FailLeader(Machine* leader, bool crashes) {
   constexpr uint64_t kSilenceUs = 1'000'000;
-  switch (rng_.Below(4)) {
+  if (crashes) return leader->Crash(/*machine=*/rng_.Chance(1, 2));
+  switch (rng_.Below(3)) {
     case 0:
-      return leader->Crash(/*machine=*/rng_.Chance(1, 2));
-    case 1:
       return leader->Pause(kSilenceUs);
-    case 2:
+    case 1:
       for (const auto& other : machines_) {
         if (other.get() == leader) continue;
         cut_.insert({{leader->id(), other->id()}, {other->id(), leader->id()}});
@@ -58,10 +57,11 @@ void World::CheckFailover() {
   const raft::Membership members = leader->node()->group(partition).membership();
   const uint64_t term = leader->node()->group(partition).term();
   if (members.voters.size() < 3) return;
+  const bool leader_crashes = rng_.Chance(1, 4);
   std::vector<raft::NodeId> origins;
   for (const auto& machine : machines_) {
     const bool hears_of_leaders = has_moves() || raft::IsMemberOf(members, machine->id());
-    if (machine.get() == leader || !hears_of_leaders) continue;
+    if ((machine.get() == leader && leader_crashes) || !hears_of_leaders) continue;
     origins.push_back(machine->id());
     machine->node()->SetRetryTimeout(20'000);
     bystanders_->Prepare(machine->id());
@@ -83,7 +83,7 @@ void World::CheckFailover() {
   }
   RunUntil(now_us_ + 5000 + rng_.Below(30'000));
   if (Crashes() != crashes) return;
-  FailLeader(leader);
+  FailLeader(leader, leader_crashes);
   const uint64_t crashes_with_fault = Crashes();
   RunUntil(now_us_ + 50'000);
   bystanders_->Stop();

@@ -97,6 +97,7 @@ void Node::CommandDone(const engine::Request&, const engine::Caller&, int64_t, s
 
 void Node::GatesLost(engine::Partition* partition) {
   ++step_downs_;
+  if (partition->former_term().is_unheard()) forwarding(0).OnStepDown(partition);
   if (mutant_ != Mutant::kNumbersKept) return;
   for (const data::History& history : partition->keyspace().map().histories.all) {
     const uint64_t number = partition->histories().NewestOf(history);

@@ -96,6 +96,15 @@ enum class Mutant : uint8_t {
   kAbortedNoteCounts,   // a note counts when it is committed, although its part is aborted
   kMemberNotNoted,      // a common coordinator commits without its members' notes
 
+  // ---- The clients of a leader that steps down.
+  kTermNotCompared,   // a reply stands if any entry becomes final in the place of its own
+  kBytesNotCompared,  // or if some of its entry does
+  kUntoldIsUndone,    // a request runs again when the log can't tell, as after a snapshot
+  kUndoneRefused,     // an undone request gets an error
+  kUndoneOutOfOrder,  // it runs again behind its connection's later requests
+  kGatesNotInOrder,   // a read is answered before its connection's earlier write is committed
+  kUndoneOvertaken,   // it runs again behind a later distributed transaction
+
   // ---- Elections after a closed link.
   kPromiseDropped,   // a follower forgets its promise when the leader seems gone
   kFlapBelieved,     // a voter gives up the leader that it hears, because another one has
@@ -159,6 +168,9 @@ inline bool IsOfRetries(Mutant mutant) {
 inline bool IsOfNotes(Mutant mutant) {
   return mutant >= Mutant::kNewsDropped && mutant <= Mutant::kMemberNotNoted;
 }
+inline bool IsOfFormerTerms(Mutant mutant) {
+  return mutant >= Mutant::kTermNotCompared && mutant <= Mutant::kUndoneOvertaken;
+}
 inline bool IsOfClosedLinks(Mutant mutant) {
   return mutant >= Mutant::kPromiseDropped && mutant <= Mutant::kTimeoutDeducted;
 }
@@ -174,7 +186,8 @@ inline bool IsOfDistributed(Mutant mutant) {
   return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotLatched) ||
          mutant == Mutant::kSealsWithIntents || mutant == Mutant::kLateTransactionRepeated ||
          mutant == Mutant::kSharedReceiptsNotAsked || mutant == Mutant::kAbortedNoteCounts ||
-         mutant == Mutant::kMemberNotNoted || IsOfDrills(mutant);
+         mutant == Mutant::kMemberNotNoted || mutant == Mutant::kBytesNotCompared ||
+         mutant == Mutant::kUndoneOvertaken || IsOfDrills(mutant);
 }
 inline bool IsOfSplits(Mutant mutant) {
   return (mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart) ||

@@ -73,7 +73,9 @@ void Node::PublishStanding(const engine::Partition& of) {
   map().Get(id).standing->NoteTerm(group(id).term());
   if (!options_.has_moves || of.has_copy())
     map().Get(id).standing->NoteLeaderTerm(group(id).term());
-  map().Get(id).standing->NoteLeader(LeaderOf(id), of.ready());
+  const bool is_heard = !of.former_term().is_unheard();
+  map().Get(id).standing->NoteLeader(is_heard ? LeaderOf(id) : raft::kNoNode,
+                                     is_heard && of.ready());
   const bool loses_watches =
       !of.ready() && map().Serves(id) && !of.passes_watches_on() && !of.is_unstarted();
   for (const auto& one : cores_) {

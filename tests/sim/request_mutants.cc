@@ -78,6 +78,8 @@ engine::Gate DistortGate(Mutant mutant, const engine::ExecResult& result) {
   if (mutant == Mutant::kReadsNotConfirmed) gate.round = 0;
   if (mutant == Mutant::kRoundReused && gate.round > 0) gate.round -= 1;
   if (mutant == Mutant::kReadsUncommitted && !result.is_write) gate.index = 0;
+  if (mutant == Mutant::kBytesNotCompared && gate.point.is_set()) gate.point.bytes = 0;
+  if (mutant == Mutant::kTermNotCompared && gate.point.is_set()) gate.point.index = 1;
   return gate;
 }
 

@@ -1,5 +1,6 @@
 #include "sessions.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -47,7 +48,7 @@ Sessions::Sessions(Node* node) : node_(node), rng_(node->options().seed) {}
 void Sessions::Open(std::vector<Request> requests, const ReplyAddress& address) {
   const uint32_t core = rng_.Chance(1, requests.size() > 1 ? 2 : 8) ? 1 : 0;
   const uint64_t client = node_->CoreAt(core).NextClientId();
-  sessions_[client] = {std::move(requests), address};
+  sessions_[client] = {std::move(requests), address, core};
   Dispatch({core, client, 1});
 }
 
@@ -92,6 +93,8 @@ std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& pl
   description.is_pipelined = place.client % 4 != 0;
   engine::PeerRequest& request = description.request;
   request.address = std::to_string(place.client);
+  request.client = place.client;
+  if (node_->options().mutant == Mutant::kGatesNotInOrder) request.client += place.slot << 32;
   bool has_keys = true;
   for (const Command& command : asked.commands) {
     const std::vector<std::string_view> args(command.begin(), command.end());
@@ -164,17 +167,26 @@ bool Sessions::ReadsAsFollower(const engine::Operation& operation) {
   return true;
 }
 
+// As ChooseWay has it. The lock of another core is free half of the time.
+bool Sessions::MayRunAtOnce(const ReplyAddress& place, uint32_t partition) {
+  engine::Forwarding& home = node_->forwarding(place.core);
+  const engine::Pipeline* const pipeline = home.FindPipeline(place.client);
+  if (place.core != 0) return pipeline == nullptr && home.Leads(partition) && rng_.Chance(1, 2);
+  const auto lets_follow = [](const auto& one) { return one->LetsFollow(); };
+  return home.router().Direct(partition) &&
+         (pipeline == nullptr || std::ranges::all_of(pipeline->operations, lets_follow));
+}
+
 bool Sessions::RunsAtOnce(engine::Operation* operation) {
   const ReplyAddress& place = operation->reply;
   const engine::PeerCommand& one = operation->request.commands[0];
   const engine::Request request{one.command, one.args.args(), one.db};
   engine::Partition* const partition = node_->partition(operation->request.partition);
-  engine::Forwarding& home = node_->forwarding(place.core);
-  if (place.core != 0 || home.FindPipeline(place.client) != nullptr ||
-      !home.router().Direct(partition->id()) ||
+  if (!MayRunAtOnce(place, partition->id()) ||
       !partition->Admit({place, {}}, {&request, 1}, false).runs()) {
     return false;
   }
+  node_->forwarding(place.core).NoteRun(place.client, partition->id(), one.command->may_write());
   std::string reply;
   const engine::ExecResult result =
       one.command->name == "close"
@@ -186,9 +198,31 @@ bool Sessions::RunsAtOnce(engine::Operation* operation) {
     operation->AdoptSuspended(partition);
   } else {
     const engine::Gate gate = DistortGate(node_->options().mutant, result);
+    if (result.has_points()) sessions_.at(place.client).gated.insert(place.slot);
     partition->DeliverAt(gate, result.is_write, place, std::move(reply));
   }
   return true;
+}
+
+void Sessions::AdoptGated(uint32_t core) {
+  const Mutant mutant = node_->options().mutant;
+  if (mutant == Mutant::kUndoneRefused || mutant == Mutant::kUndoneOutOfOrder) return;
+  for (auto& [client, session] : sessions_) {
+    if (session.core != core || session.gated.empty()) continue;
+    const bool ends_pipeline = *session.gated.rbegin() == session.requests.size();
+    engine::Operation::Series series;
+    for (const uint64_t slot : std::exchange(session.gated, {})) {
+      series.push_back(NewOperation({core, client, slot}));
+      session.adopted.insert(slot);
+    }
+    engine::Operation::AdoptGated(series, ends_pipeline);
+  }
+}
+
+void Sessions::Overtake(uint64_t client, uint64_t slot) {
+  const auto it = sessions_.find(client);
+  if (it == sessions_.end()) return;
+  std::erase_if(it->second.gated, [slot](uint64_t earlier) { return earlier < slot; });
 }
 
 void Sessions::EndWait(const ReplyAddress& place, engine::PeerCancelMode mode) {
@@ -218,6 +252,11 @@ void Sessions::Answer(const ReplyAddress& place, std::string bytes) {
   const Mutant mutant = node_->options().mutant;
   const bool repeats = mutant == Mutant::kOvertakenRepeated || mutant == Mutant::kVoidRepeatedLate;
   if (repeats && bytes.substr(1).starts_with(engine::kOvertaken) && Repeat(place)) return;
+  if (mutant == Mutant::kUntoldIsUndone && session.adopted.erase(place.slot) > 0 &&
+      bytes.starts_with("-INDOUBT") && Repeat(place)) {
+    return;
+  }
+  session.gated.erase(place.slot);
   if (mutant == Mutant::kDoubtAsTryAgain && bytes.starts_with("-INDOUBT")) {
     bytes = PeerReply::Error(engine::kTryAgain).TakeBytes();
   }
@@ -243,6 +282,10 @@ void Sessions::Requeue(engine::BlockedRequest request) {
   auto give = [this, place, request = std::move(request)]() mutable {
     if (node_->forwarding(place.core).Requeue(&request) || !sessions_.contains(place.client))
       return;
+    if (request.command == nullptr) {
+      if (node_->options().mutant == Mutant::kUndoneOutOfOrder && Repeat(place)) return;
+      return Answer(place, PeerReply::Error(engine::kOvertaken).TakeBytes());
+    }
     CHECK(engine::IsKeyRead(*request.command));
     node_->CoreAt(0).Post(place.core, [this, place] { NewOperation(place)->Start(); });
   };

@@ -34,6 +34,9 @@ class Sessions {
   void Answer(const engine::ReplyAddress& place, std::string bytes);
   // For mutants: runs the request once more, instead of answering it. False: it can't.
   bool Repeat(const engine::ReplyAddress& place);
+  // See engine::RouteHost.
+  void AdoptGated(uint32_t core);
+  void Overtake(uint64_t client, uint64_t slot);
   // See engine::PartitionHost.
   void Deliver(const engine::ReplyAddress& place, std::string bytes);
   void Requeue(engine::BlockedRequest request);
@@ -43,8 +46,11 @@ class Sessions {
   struct Session {
     std::vector<Request> requests;
     engine::ReplyAddress address;
+    uint32_t core = 0;
     std::set<uint64_t> answered = {};
-    uint64_t holding_slot = 0;  // the next request waits for this reply
+    std::set<uint64_t> gated = {};    // they ran at once, and may have to run again
+    std::set<uint64_t> adopted = {};  // they have become operations since
+    uint64_t holding_slot = 0;        // the next request waits for this reply
     std::vector<engine::WatchedKey> watched = {};
   };
 
@@ -53,6 +59,7 @@ class Sessions {
   std::shared_ptr<engine::Operation> NewOperation(const engine::ReplyAddress& place);
   void StartWatch(const engine::ReplyAddress& place);
   bool ReadsAsFollower(const engine::Operation& operation);
+  bool MayRunAtOnce(const engine::ReplyAddress& place, uint32_t partition);
   bool RunsAtOnce(engine::Operation* operation);
   void EndWait(const engine::ReplyAddress& place, engine::PeerCancelMode mode);
 

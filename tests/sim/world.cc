@@ -44,7 +44,7 @@ bool RunsDistributed(uint64_t seed, Mutant mutant) {
 
 // Sixteen seeds of nineteen. Other mutants are caught without.
 bool HasNotes(uint64_t seed, Mutant mutant) {
-  return mutant == Mutant::kNone ? seed % 19 >= 3 : IsOfNotes(mutant);
+  return mutant == Mutant::kNone ? seed % 19 >= 3 : IsOfNotes(mutant) || IsOfFormerTerms(mutant);
 }
 
 }  // namespace
@@ -362,7 +362,8 @@ World::World(uint64_t seed, Mutant mutant)
   clients_ = std::make_unique<Clients>(this, clients, rng_.Next(), &report_);
   if (options.has_histories) AddHistories();
   if (moves) AddMoves();
-  if (mutant == Mutant::kNone || IsOfRetries(mutant) || IsOfNotes(mutant))
+  if (mutant == Mutant::kNone || IsOfRetries(mutant) || IsOfNotes(mutant) ||
+      IsOfFormerTerms(mutant))
     AddPipelines(has_lists, options.runs_distributed);
 }
 

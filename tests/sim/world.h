@@ -207,7 +207,7 @@ class World final : public HistoryClients::Host {
   // ---- failover.cc
   // One fault of a leader, which clients at the other nodes must not notice.
   void CheckFailover();
-  void FailLeader(Machine* leader);
+  void FailLeader(Machine* leader, bool crashes);
   // Runs until they have their replies, and Converged. False: something is wrong, or Crashes()
   // isn't `crashes`.
   bool RunUntilCalm(uint64_t crashes);

@@ -182,6 +182,8 @@ class Client {
   // A follower's read (follower_slots) has been answered, or given back. False when the slot isn't
   // one of those.
   bool TakeFollowerSlot(uint64_t slot);
+  // What it has sent so far can't run again (KeptRequests::Overtake).
+  void OvertakeKept() { replies.kept().Overtake(replies.last_slot() + 1); }
   // A reply that a gate held back may leave.
   void GateOpened();
   // Has Flush called when the turn ends.

@@ -1,8 +1,13 @@
 #include "engine/client/client_request.h"
 
+#include <algorithm>
+#include <utility>
+#include <vector>
+
 #include "base/protocol.h"
 #include "engine/core.h"
 #include "engine/engine.h"
+#include "partition/txn/workspace.h"
 
 namespace holdfast::engine {
 namespace {
@@ -10,6 +15,31 @@ namespace {
 data::Author AuthorOf(const Client& client) {
   if (client.tracking == nullptr || !client.tracking->options.no_loop) return {};
   return {client.core->engine().author_node(), client.id};
+}
+
+// The slot is 0 if there is nothing to keep.
+KeptRequests::Place PlaceToKeep(const Client& client, uint64_t slot) {
+  if (slot == 0 && client.reply_mode != ReplyMode::kOn) return {};
+  return client.replies.PlaceToKeep(slot);
+}
+
+// Keeps the command without a copy of its large argument.
+void KeepLarge(Client* client, const Request& request, KeptRequests::Setting setting,
+               const KeptRequests::Place& place) {
+  const Core::LargeArgument& large = client->core->large_argument;
+  std::vector<std::string_view> others(request.args.begin(), request.args.end());
+  const auto position = static_cast<size_t>(
+      std::ranges::find(others, large.bytes.data(), &std::string_view::data) - others.begin());
+  if (position < others.size()) others[position] = {};
+  std::optional<Once> once;
+  if (client->once != nullptr) once = *client->once;
+  auto describe = [command = request.command, db = request.db, others = OwnedArgs(others), position,
+                   large, setting, once](const Client& owner) {
+    std::vector<std::string_view> args(others.args().begin(), others.args().end());
+    if (position < args.size()) args[position] = large.bytes;
+    return DescribeAgain(owner, {command, db, OwnedArgs(args)}, setting, once);
+  };
+  client->replies.kept().Keep(place, std::move(describe), large.bytes.size());
 }
 
 }  // namespace
@@ -71,6 +101,38 @@ Operation::Description Describe(const Client& client, uint32_t partition, PeerCo
   description.request.commands.push_back(std::move(command));
   description.slot = slot;
   return description;
+}
+
+Operation::Description DescribeAgain(const Client& client, PeerCommand&& command,
+                                     KeptRequests::Setting setting,
+                                     const std::optional<Once>& once) {
+  Operation::Description description =
+      Describe(client, setting.partition, std::move(command), /*slot=*/0);
+  PeerRequest& request = description.request;
+  request.protocol = setting.protocol;
+  request.once = once;
+  if (setting.is_multi_partition) {
+    request.type = PeerRequestType::kMultiPartitionCommand;
+    description.is_pipelined &= MayRunDistributed(*request.commands[0].command);
+  }
+  return description;
+}
+
+void KeepCommand(Client* client, const Request& request, uint32_t partition,
+                 bool is_multi_partition, uint64_t slot) {
+  const KeptRequests::Place place = PlaceToKeep(*client, slot);
+  if (place.slot == 0) return;
+  const KeptRequests::Setting setting{partition, is_multi_partition,
+                                      static_cast<uint8_t>(client->protocol)};
+  if (client->core->large_argument.buffer != nullptr) {
+    return KeepLarge(client, request, setting, place);
+  }
+  client->replies.kept().Keep(place, request, setting, client->once);
+}
+
+void KeepRequest(Client* client, KeptRequests::Describer describe, size_t bytes, uint64_t slot) {
+  const KeptRequests::Place place = PlaceToKeep(*client, slot);
+  if (place.slot != 0) client->replies.kept().Keep(place, std::move(describe), bytes);
 }
 
 std::shared_ptr<Operation> NewOperation(const Client& client,

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "engine/client/client.h"
@@ -24,6 +25,16 @@ Operation::Description Describe(const Client& client, uint32_t partition, PeerRe
 // The same for one command, whose reply goes to the client's place `slot`.
 Operation::Description Describe(const Client& client, uint32_t partition, PeerCommand&& command,
                                 uint64_t slot);
+// The same for a command that has run before, still without its slot.
+Operation::Description DescribeAgain(const Client& client, PeerCommand&& command,
+                                     KeptRequests::Setting setting,
+                                     const std::optional<Once>& once);
+// Keeps the command that has just run, if its reply waits (engine/client/kept_requests.h). `slot`:
+// the place of that reply; 0: the last one. REQUIRES: ExecResult::has_points.
+void KeepCommand(Client* client, const Request& request, uint32_t partition,
+                 bool is_multi_partition, uint64_t slot = 0);
+// The same for any request. `bytes`: what `describe` holds.
+void KeepRequest(Client* client, KeptRequests::Describer describe, size_t bytes, uint64_t slot = 0);
 // An operation on the client's core, not yet started.
 std::shared_ptr<Operation> NewOperation(const Client& client, Operation::Description&& description);
 // Holds the client until the operation, which has started, is answered.

@@ -11,6 +11,8 @@ namespace {
 
 // Popped nodes are kept at the front of the vector until there are this many.
 constexpr size_t kMaxPopped = 64;
+// Replies in one node, so that each can get a slot.
+constexpr uint32_t kMostShared = (1 << kSlotPartBits) - 1;
 
 }  // namespace
 
@@ -41,14 +43,16 @@ std::string* ReplyQueue::Begin(Partition* partition) {
   return &last->bytes;
 }
 
-void ReplyQueue::Commit(Partition* partition, Gate gate, bool is_write) {
+void ReplyQueue::Commit(Partition* partition, const Gate& gate, bool is_write) {
   is_begun_ = false;
   Node* last = &nodes_.back();
   const size_t added = last->bytes.size() - begin_;
   bytes_ += added;
   if (!fresh_node_) {
-    if (last->state == State::kGated && last->gate == gate && last->is_write == is_write) {
+    if (last->state == State::kGated && last->gate.OpensWith(gate) && last->is_write == is_write &&
+        last->replies < kMostShared) {
       ++last->replies;
+      last->gate.point = gate.point;
       return;
     }
     // Waits for something else: into a node of its own.
@@ -129,22 +133,66 @@ bool ReplyQueue::TakeBack(uint64_t slot) {
   return true;
 }
 
-ReplyQueue::Node* ReplyQueue::FindSlot(uint64_t slot) {
+const ReplyQueue::Node* ReplyQueue::Find(uint64_t slot) const {
   // Numbers are consecutive, so the place follows from the distance to the end.
   if (slot >= next_number_ || next_number_ - slot > nodes_.size() - head_) return nullptr;
-  Node* const node = &nodes_[nodes_.size() - (next_number_ - slot)];
-  return node->state == State::kSlot ? node : nullptr;
+  return &nodes_[nodes_.size() - (next_number_ - slot)];
+}
+
+ReplyQueue::Node* ReplyQueue::FindSlot(uint64_t slot) {
+  const Node* const node = Find(slot);
+  return node != nullptr && node->state == State::kSlot ? const_cast<Node*>(node) : nullptr;
 }
 
 bool ReplyQueue::Fill(uint64_t slot, std::string_view bytes) {
   Node* const node = FindSlot(slot);
-  if (node == nullptr) return false;
+  if (node == nullptr) return FillPart(slot, bytes);
   node->bytes.assign(bytes);
   node->state = State::kReady;
   bytes_ += bytes.size() - node->expected_bytes;
   --open_slots_;
   if (!node->has_run) --pending_requests_;
   return true;
+}
+
+KeptRequests::Place ReplyQueue::PlaceToKeep(uint64_t slot) const {
+  if (slot == 0) slot = last_slot();
+  const Node* const node = Find(slot);
+  if (node == nullptr || IsOpen(*node)) return {};
+  return {slot, node->bytes.size(), node->gate.point};
+}
+
+std::optional<ReplyQueue::Gated> ReplyQueue::Split(uint64_t slot, size_t replies) {
+  Node* const node = const_cast<Node*>(Find(slot));
+  if (node == nullptr || node->state != State::kGated || IsOpen(*node)) return std::nullopt;
+  if (node->replies != replies) return std::nullopt;
+  Gated gated{std::exchange(node->partition, nullptr), node->gate, node->is_write,
+              std::exchange(node->bytes, {})};
+  if (const auto value = std::move(node->value)) {
+    gated.bytes.append(**value).append("\r\n");
+    bytes_ += 2;
+  }
+  node->state = State::kSlot;
+  node->has_run = true;
+  node->expected_bytes = gated.bytes.size();
+  ++open_slots_;
+  parts_[slot] = {std::vector<std::string>(replies), replies};
+  return gated;
+}
+
+bool ReplyQueue::FillPart(uint64_t slot, std::string_view bytes) {
+  const uint64_t part = slot >> (64 - kSlotPartBits);
+  const uint64_t shared = slot - SlotOfPart(0, part);
+  const auto it = parts_.find(shared);
+  if (part == 0 || it == parts_.end()) return false;
+  Parts& parts = it->second;
+  CHECK_MSG(parts.replies.at(part - 1).empty(), "a request is answered twice");
+  parts.replies[part - 1] = bytes;
+  if (--parts.missing > 0) return true;
+  std::string all;
+  for (const std::string& reply : parts.replies) all += reply;
+  parts_.erase(it);
+  return Fill(shared, all);
 }
 
 bool ReplyQueue::PutBefore(uint64_t slot, std::string_view bytes) {
@@ -171,6 +219,7 @@ ReplyQueue::Node* ReplyQueue::Append() {
 void ReplyQueue::Reset() {
   nodes_.clear();
   head_ = 0;
+  kept_.Clear();
 }
 
 void ReplyQueue::Pop() {
@@ -192,7 +241,10 @@ SharedBytes ReplyQueue::TakeReady(std::string* out) {
       before_ = std::string();
     }
     Node& node = nodes_[head_];
-    if (!IsOpen(node)) return nullptr;
+    if (!IsOpen(node)) {
+      kept_.DropBefore(next_number_ - (nodes_.size() - head_));
+      return nullptr;
+    }
     bytes_ -= node.bytes.size();
     if (out->empty()) {
       *out = std::move(node.bytes);

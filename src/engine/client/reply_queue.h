@@ -8,11 +8,14 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/shared_bytes.h"
+#include "engine/client/kept_requests.h"
 #include "partition/reply/gate.h"
 
 namespace holdfast::engine {
@@ -25,7 +28,7 @@ class ReplyQueue {
   // with Commit or CommitReady before any other call.
   std::string* Begin(Partition* partition);
   // The reply appended since Begin waits for `gate`.
-  void Commit(Partition* partition, Gate gate, bool is_write);
+  void Commit(Partition* partition, const Gate& gate, bool is_write);
   // The reply appended since Begin waits for nothing.
   void CommitReady();
   // The reply that was just committed goes on with this value and a line end.
@@ -61,6 +64,25 @@ class ReplyQueue {
   // points to it afterwards.
   void LoseGates(Partition* partition);
 
+  // ---- Requests that may have to run again (engine/client/kept_requests.h).
+  KeptRequests& kept() { return kept_; }
+  const KeptRequests& kept() const { return kept_; }
+  // The place of the last reply, which it may share with earlier ones.
+  uint64_t last_slot() const { return next_number_ - 1; }
+  // Where the reply to keep a request for is; not set if it is ready. `slot`: 0 for the last one.
+  KeptRequests::Place PlaceToKeep(uint64_t slot) const;
+  bool IsUnfilled(uint64_t slot) { return FindSlot(slot) != nullptr; }
+  // Replies that have waited here for one gate.
+  struct Gated {
+    Partition* partition = nullptr;
+    Gate gate;
+    bool is_write = false;
+    std::string bytes;
+  };
+  // Takes out the replies at `slot`, if they are so many and their gate is closed. Each gets a
+  // reserved place (SlotOfPart).
+  std::optional<Gated> Split(uint64_t slot, size_t replies);
+
   bool empty() const { return head_ == nodes_.size(); }
   // Bytes of replies that wait here.
   size_t bytes() const { return bytes_; }
@@ -83,8 +105,16 @@ class ReplyQueue {
     Gate gate;
   };
 
+  // The replies of a node that was split.
+  struct Parts {
+    std::vector<std::string> replies;
+    size_t missing = 0;
+  };
+
   // Null when there is no such place (any more).
+  const Node* Find(uint64_t slot) const;
   Node* FindSlot(uint64_t slot);
+  bool FillPart(uint64_t slot, std::string_view bytes);
   Node* Last() { return empty() ? nullptr : &nodes_.back(); }
   bool IsOpen(const Node& node) const;
   Node* Append();
@@ -102,6 +132,8 @@ class ReplyQueue {
   size_t pending_requests_ = 0;
   std::string before_;  // leaves before the reply of before_slot_
   uint64_t before_slot_ = 0;
+  KeptRequests kept_;
+  std::map<uint64_t, Parts> parts_;  // by the node's number
 };
 
 }  // namespace holdfast::engine

@@ -14,29 +14,47 @@ struct AwaitedGates {
   const uint32_t home;
   const bool is_write;
   size_t missing;  // on the home core only, as all below
-  absl::AnyInvocable<void(std::string_view lost)> then;
+  absl::AnyInvocable<void(const Passage&)> then;
   std::string_view lost = {};
+  bool some_open = false;
+  bool some_undone = false;
+
+  Passage Result() const {
+    if (!lost.empty() || !some_undone) return {lost};
+    CHECK_MSG(!is_write || !some_open, "a transaction is final in only some of its partitions");
+    return {kTryAgain, /*is_undone=*/true, /*stands_in_part=*/some_open};
+  }
 };
 
 class OneOfGates final : public GateWaiter {
  public:
-  OneOfGates(RouteHost* there, std::shared_ptr<AwaitedGates> all)
-      : there_(there), all_(std::move(all)) {}
+  // `counts`: it stands for the request in INFO.
+  OneOfGates(RouteHost* there, std::shared_ptr<AwaitedGates> all, bool counts)
+      : there_(there), all_(std::move(all)), counts_(counts) {}
 
-  void OnGateOpen() override { Tell({}); }
-  void OnGateLost(bool proposed) override { Tell(LostReply(all_->is_write, proposed)); }
+  void OnGateOpen() override {
+    Tell([](AwaitedGates* all) { all->some_open = true; });
+  }
+  void OnGateUndone() override {
+    Tell([](AwaitedGates* all) { all->some_undone = true; });
+  }
+  void OnGateLost(bool proposed) override {
+    Tell([proposed](AwaitedGates* all) { all->lost = LostReply(all->is_write, proposed); });
+  }
+  bool IsOfWrite() const override { return counts_ && all_->is_write; }
 
  private:
-  void Tell(std::string_view lost) {
+  void Tell(auto note) {
     const uint32_t home = all_->home;
-    there_->Post(home, [all = std::move(all_), lost] {
-      if (!lost.empty()) all->lost = lost;
-      if (--all->missing == 0) all->then(all->lost);
+    there_->Post(home, [all = std::move(all_), note] {
+      note(all.get());
+      if (--all->missing == 0) all->then(all->Result());
     });
   }
 
   RouteHost* const there_;  // of the partition
   std::shared_ptr<AwaitedGates> all_;
+  const bool counts_;
 };
 
 }  // namespace
@@ -59,14 +77,15 @@ std::vector<PartitionGate> GatesOf(const Forwarding& here, const ExecResult& res
 }
 
 void WhenGatesOpen(Forwarding& here, uint32_t home, const std::vector<PartitionGate>& gates,
-                   bool is_write, absl::AnyInvocable<void(std::string_view lost)> then) {
+                   bool is_write, absl::AnyInvocable<void(const Passage&)> then) {
   if (gates.empty())
     return here.host().Post(home, [then = std::move(then)]() mutable { then({}); });
   const auto all =
       std::make_shared<AwaitedGates>(AwaitedGates{home, is_write, gates.size(), std::move(then)});
   for (const PartitionGate& one : gates) {
     RouteHost& there = here.host().ForwardingOf(*one.partition).host();
-    one.partition->WaitAt(one.gate, std::make_unique<OneOfGates>(&there, all));
+    const bool is_first = &one == &gates.front();
+    one.partition->WaitAt(one.gate, std::make_unique<OneOfGates>(&there, all, is_first));
   }
 }
 

@@ -19,9 +19,17 @@ class Forwarding;
 // The gates that the reply has to wait for.
 std::vector<PartitionGate> GatesOf(const Forwarding& here, const ExecResult& result);
 
-// Calls `then` in a later task of core `home`, when each gate is open or lost. `lost`: the error
-// that replaces the reply; empty if all have opened.
+// What has become of a reply's gates.
+struct Passage {
+  std::string_view error;  // replaces the reply; empty: all have opened
+  // The request has changed nothing, and may run again instead (partition/reply/former_term.h).
+  bool is_undone = false;
+  // It is a read that stands in other partitions, so it can't run behind later requests.
+  bool stands_in_part = false;
+};
+
+// Calls `then` in a later task of core `home`, when each gate is open, undone or lost.
 void WhenGatesOpen(Forwarding& here, uint32_t home, const std::vector<PartitionGate>& gates,
-                   bool is_write, absl::AnyInvocable<void(std::string_view lost)> then);
+                   bool is_write, absl::AnyInvocable<void(const Passage&)> then);
 
 }  // namespace holdfast::engine

@@ -178,6 +178,23 @@ void Forwarding::LeaderChanged(uint32_t partition, bool leads) {
   if (delegations_.WatchFormerLeaders()) WakeAt(NowMs() + Router::kRetryMs);
 }
 
+void Forwarding::OnStepDown(Partition* partition) {
+  const auto missing = std::make_shared<uint32_t>(host_->cores());
+  // The partition isn't closed while it waits for this (Partition::waiting).
+  const auto count = [this, partition, missing] {
+    if (--*missing > 0) return;
+    partition->former_term().NoteHeard();
+    core_->StandingChanged(partition);
+  };
+  for (uint32_t core = 0; core < host_->cores(); ++core) {
+    AtCore(core, [home = number_, id = partition->id(), count](Forwarding& there) {
+      there.host().AdoptGated();
+      there.router_.OnStepDown(id);
+      there.host().Post(home, count);
+    });
+  }
+}
+
 int64_t Forwarding::Tick() {
   const int64_t wish = router_.Tick();
   server_.WatchSilentPeers();
@@ -194,6 +211,10 @@ void Forwarding::CheckInvariants() const {
 }
 
 bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {
+  if (const std::shared_ptr<Operation> operation = TakeGated(place)) {
+    operation->OnDelivered();
+    return false;
+  }
   if (const std::shared_ptr<Operation> operation = FindBlocking(place)) {
     operation->OnServed(std::move(*bytes));
     return true;
@@ -203,7 +224,14 @@ bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {
   return true;
 }
 
+bool Forwarding::RunAgain(const ReplyAddress& place, bool stands_in_part) {
+  const std::shared_ptr<Operation> operation = TakeGated(place);
+  if (operation != nullptr) operation->OnUndone(stands_in_part);
+  return operation != nullptr;
+}
+
 bool Forwarding::Requeue(BlockedRequest* request) {
+  if (RunAgain(request->address, /*stands_in_part=*/false)) return true;
   if (const std::shared_ptr<Operation> operation = FindBlocking(request->address)) {
     operation->OnGivenBack(std::move(request->args));
     return true;
@@ -230,7 +258,20 @@ std::shared_ptr<Operation> Forwarding::FindBlocking(const ReplyAddress& place) {
   return last->blocks() && last->reply == place ? last : nullptr;
 }
 
+void Forwarding::NoteGated(const std::shared_ptr<Operation>& operation) {
+  CHECK(gated_.try_emplace({operation->reply.client, operation->reply.slot}, operation).second);
+}
+
+std::shared_ptr<Operation> Forwarding::TakeGated(const ReplyAddress& place) {
+  if (gated_.empty()) return nullptr;
+  auto taken = gated_.extract({place.client, place.slot});
+  return taken.empty() ? nullptr : std::move(taken.mapped());
+}
+
 void Forwarding::CancelHolding(uint64_t client) {
+  // What has run already doesn't run again for a client that is gone.
+  const auto end = gated_.lower_bound({client + 1, 0});
+  for (auto it = gated_.lower_bound({client, 0}); it != end; ++it) it->second->Cancel();
   const Pipeline* const pipeline = FindPipeline(client);
   if (pipeline == nullptr) return;
   const std::shared_ptr<Operation> last = pipeline->operations.back();
@@ -609,7 +650,7 @@ uint64_t Forwarding::TermOf(uint32_t partition) const {
 bool Forwarding::IsSealed(uint32_t partition) const { return host_->map().IsSealed(partition); }
 
 void Forwarding::PassOn(RoutedRequests requests) {
-  for (const auto& routed : requests) static_cast<Operation&>(*routed).OnSealed();
+  for (const auto& routed : requests) static_cast<Operation&>(*routed).OnPassedOn();
 }
 
 uint64_t Forwarding::LinkTo(raft::NodeId node) const {
@@ -655,10 +696,11 @@ void Forwarding::RunHere(std::shared_ptr<Routed> routed) {
 void Forwarding::Fence(uint32_t partition) {
   const uint32_t core = host_->map().Get(partition).core;
   host_->Post(core, [this, &there = host_->ForwardingOf(core), partition] {
-    // A partition that has stopped leading keeps requests until its fiber is free.
+    // A partition that has stopped leading keeps requests until its fiber is free, and those that
+    // have run until its log has told.
     Partition& fenced = *there.host().FindPartition(partition);
     const bool keeps_some =
-        there.guard_.HasHeld(CoreSource(number_), partition) ||
+        fenced.former_term().is_open() || there.guard_.HasHeld(CoreSource(number_), partition) ||
         (!fenced.ready() && (fenced.runs().suspended() || fenced.queue().Awaits(awaited::Fiber())));
     there.host().Post(number_, [this, partition, keeps_some] {
       if (!keeps_some) return router_.Fenced(partition);

@@ -9,9 +9,11 @@
 #include <absl/container/node_hash_map.h>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "engine/route/affinity_sample.h"
@@ -64,6 +66,9 @@ class Forwarding final : public RouterHost {
   // Leads or LeaderOf have changed. On every core. `leads`: what Leads was then, whatever it is
   // now.
   void LeaderChanged(uint32_t partition, bool leads);
+  // A partition of this core steps down, and has requests of this node's clients at closed gates.
+  // Tells all cores, this one at once, and then FormerTerm::NoteHeard.
+  void OnStepDown(Partition* partition);
   // See PartitionHost.
   void TellOrigins(LogNews news);
   // What other nodes' clients have watched in these slots is watched here no more.
@@ -77,10 +82,12 @@ class Forwarding final : public RouterHost {
   int64_t Tick();
   // Walks all operations, lanes and batches; for the simulation. Not inside another call.
   void CheckInvariants() const;
-  // A partition answers a blocked request, or gives it back. Both return false, and leave their
-  // arguments alone, if the place is neither an operation's nor another node's.
+  // A partition answers a request that was blocked or ran at once, or gives it back. Both return
+  // false, and leave their arguments alone, if that is left to the caller.
   bool Deliver(const ReplyAddress& place, std::string* bytes);
   bool Requeue(BlockedRequest* request);
+  // The same for a request that ran at once, and is undone. `stands_in_part`: see Passage.
+  bool RunAgain(const ReplyAddress& place, bool stands_in_part);
 
   // ---- The operations of a client.
   bool has_operations() const { return !pipelines_.empty(); }
@@ -91,6 +98,8 @@ class Forwarding final : public RouterHost {
   void ErasePipeline(uint64_t client) { pipelines_.erase(client); }
   // The blocking operation with this place; null if there is none.
   std::shared_ptr<Operation> FindBlocking(const ReplyAddress& place);
+  // The operation has begun by Operation::AdoptGated.
+  void NoteGated(const std::shared_ptr<Operation>& operation);
   // The client is gone. Requests that it had sent without waiting for them still run, but those
   // that are queued behind a series only if that is soon.
   void CancelHolding(uint64_t client);
@@ -189,6 +198,8 @@ class Forwarding final : public RouterHost {
     host_->Post(core, [&there = host_->ForwardingOf(core),
                        task = std::forward<Task>(task)]() mutable { task(there); });
   }
+  // Null: there is none.
+  std::shared_ptr<Operation> TakeGated(const ReplyAddress& place);
   Status OnReplyItem(uint64_t link, std::string_view bytes);
   Status OnNoticeItem(uint64_t link, std::string_view bytes);
   std::shared_ptr<Operation> NewOwn(PeerRequest request, Operation::Answer answer);
@@ -212,6 +223,8 @@ class Forwarding final : public RouterHost {
   const uint32_t number_;
   const uint64_t origin_;
   absl::node_hash_map<uint64_t, Pipeline> pipelines_;  // by client; none is empty
+  // See NoteGated; by client and slot, until their gates have told.
+  std::map<std::pair<uint64_t, uint64_t>, std::shared_ptr<Operation>> gated_;
   PeerLinks* links_ = nullptr;
   Router router_;
   Delegations delegations_{this};

@@ -96,6 +96,32 @@ void Operation::AdoptSuspended(Partition* partition) {
   AwaitRun(partition);
 }
 
+void Operation::AdoptGated(const Series& series, bool ends_pipeline) {
+  CHECK(!series.empty());
+  Forwarding& home = series.front()->home_;
+  Pipeline& pipeline = home.PipelineOf(series.front()->reply.client);
+  std::list<std::shared_ptr<Operation>>& operations = pipeline.operations;
+  auto behind = operations.begin();
+  for (const std::shared_ptr<Operation>& one : series) {
+    // One without a place for its reply holds its client, so it is the last.
+    behind = std::find_if(behind, operations.end(), [&one](const auto& other) {
+      return other->reply_slot_ == 0 || IsEarlierSlot(one->reply_slot_, other->reply_slot_);
+    });
+    CHECK(one->is_ordered_ && one->reply_slot_ != 0);
+    one->Init({});
+    CHECK(!one->blocks() || behind == operations.end());
+    one->Enter(State::kRunning);
+    one->is_followed_ = one != series.back() || !ends_pipeline;
+    one->pipeline_ = &pipeline;
+    one->place_ = operations.insert(behind, one);
+    home.NoteGated(one);
+  }
+  for (auto it = series.front()->place_; it != operations.end(); ++it) {
+    if ((*it)->state_ == State::kRouted) (*it)->is_set_back = true;
+  }
+  Renumber(&pipeline);
+}
+
 void Operation::HoldClient() {
   CHECK(state_ != State::kNew && !is_answered());
   CHECK(!holds_client_ && !is_attempt_);
@@ -155,6 +181,17 @@ void Operation::LeavePipeline() {
   pipeline_ = nullptr;
 }
 
+void Operation::Renumber(Pipeline* pipeline) {
+  const LastRun before = std::exchange(pipeline->last_in_series, {});
+  for (const std::shared_ptr<Operation>& one : pipeline->operations) {
+    const uint64_t old_number = std::exchange(one->number_, ++pipeline->joined);
+    if (old_number == 0) continue;
+    // What has overtaken it has overtaken all in front of it.
+    if (before.write > old_number) pipeline->last_in_series.write = one->number_ + 1;
+    if (before.any > old_number) pipeline->last_in_series.any = one->number_ + 1;
+  }
+}
+
 const Operation* Operation::Previous() const {
   const bool is_first = pipeline_ == nullptr || place_ == pipeline_->operations.begin();
   return is_first ? nullptr : std::prev(place_)->get();
@@ -178,7 +215,8 @@ bool Operation::StopsOthers() const {
 // A lane keeps its requests in order, and the lanes of one map have no key in common. The
 // operations before this one needn't be asked: it is routed only because they have let it follow.
 bool Operation::LetsFollow() const {
-  return state_ == State::kRouted && map_epoch_ == host_.map().epoch() && !StopsOthers();
+  const bool is_in_order = map_epoch_ == host_.map().epoch() && !is_set_back;
+  return state_ == State::kRouted && is_in_order && !StopsOthers();
 }
 
 bool Operation::HasTurn() const {
@@ -305,6 +343,7 @@ void Operation::Submit() {
   }
   Enter(State::kRouted);
   map_epoch_ = host_.map().epoch();
+  is_set_back = false;
   WakeNext();
   home_.router().Submit(shared_from_this());
 }
@@ -326,9 +365,13 @@ void Operation::OnReply(PeerReply&& result) {
                     has_several ? partition_ids_ : std::vector{request.partition});
 }
 
-void Operation::OnSealed() {
+void Operation::OnPassedOn() {
   if (is_answered()) return;
   CHECK(state_ == State::kRouted);
+  if (is_set_back) {
+    Enter(State::kQueued);
+    return Wake(home_);
+  }
   if (request.IsMultiPartition()) return Retry(Attempted::kNotRun, home_.NowMs());
   if (FollowsKeys()) {
     Enter(State::kQueued);
@@ -338,6 +381,20 @@ void Operation::OnSealed() {
   if (request.txn == nullptr) return Refuse(kReshaped);
   // A group is sealed only when it has no intents, and all participants know of its commits.
   Finish(PeerReply::Bytes(EncodeTxnAnswer({.verdict = TxnAnswer::Verdict::kNo})));
+}
+
+void Operation::OnDelivered() {
+  if (is_answered()) return;
+  CHECK(state_ == State::kRunning);
+  End();
+  if (holds_client_) host_.Release(reply.client);
+}
+
+void Operation::OnUndone(bool stands_in_part) {
+  if (is_answered()) return;
+  CHECK(state_ == State::kRunning);
+  const bool is_last = (holds_client_ || blocks()) && !is_followed_;
+  stands_in_part && !is_last ? Refuse(kOvertaken) : Retry(Attempted::kUndone, home_.NowMs());
 }
 
 void Operation::OnServed(std::string served) {

@@ -121,7 +121,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   Operation(Forwarding* home, Description&& description);
   ~Operation();
 
-  // ---- The start: one of these four. The reply may come before they return.
+  // ---- The start: one of these. The reply may come before they return.
   // `borrowed`: the arguments of a multi-partition command, which are copied only if it has to
   // wait.
   void Start(Args borrowed = {});
@@ -133,6 +133,11 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void AdoptBlocked(Args args);
   // The request ran at once, and was suspended. Under the partition's core lock.
   void AdoptSuspended(Partition* partition);
+  // These requests of one connection ran at once, and their replies wait for gates while a
+  // partition steps down. They take their places in the pipeline, by those of their replies.
+  // OnDelivered or OnUndone follows for each. `ends_pipeline`: the client has sent nothing behind
+  // the last one.
+  static void AdoptGated(const Series& series, bool ends_pipeline);
 
   // ---- After the start, while there is no reply: the client waits for it, or goes on.
   // Has RouteHost::Release called after the reply.
@@ -157,6 +162,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool LetsClientGoOn();
   bool waits_for_leaders() const { return has_timer_ && state_ == State::kWaiting; }
   Pipeline* pipeline() const { return pipeline_; }
+  // The command's arguments if they are borrowed; else empty.
+  Args borrowed() const { return borrowed_; }
 
   // Goes on if it has waited for the end of CLIENT PAUSE.
   void EndPause();
@@ -166,8 +173,13 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // ---- Results. They may come from code that is using a partition, so none of these locks a core.
   // The request has left the router's lane with this reply.
   void OnReply(PeerReply&& result);
-  // The request has left the lane unexecuted, since the partition's group is sealed.
-  void OnSealed();
+  // The request has left the lane unexecuted, since the partition's group is sealed, or it is set
+  // back.
+  void OnPassedOn();
+  // After AdoptGated: the client gets the reply by the way that it had before.
+  void OnDelivered();
+  // The request has run at this node, and changed nothing. `stands_in_part`: see Passage.
+  void OnUndone(bool stands_in_part);
   // A partition of this node has answered the blocked request, or gives it back.
   void OnServed(std::string served);
   void OnGivenBack(OwnedArgs args);
@@ -199,6 +211,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void Init(Args borrowed);
   void JoinPipeline();
   void LeavePipeline();
+  // Numbers the pipeline's operations anew, after some have joined in front of others.
+  static void Renumber(Pipeline* pipeline);
   // Its neighbours in the pipeline; null: there is none.
   const Operation* Previous() const;
   Operation* Next() const;
@@ -366,6 +380,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool has_scripts_ = false;
   bool was_prepared_ = false;  // `prepare` was called, which counts as the start of its wait
   bool has_timer_ = false;     // see WaitForLeaders
+  bool is_followed_ = false;   // see AdoptGated: it holds its client, but isn't the last request
   uint32_t map_epoch_ = 0;     // of the map by which it was submitted to the router
   // Apart from `reply`, which another core may be reading by the time of AnswerAt.
   uint64_t reply_slot_;

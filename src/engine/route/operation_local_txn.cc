@@ -121,9 +121,11 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
     return false;
   }
   Enter(State::kRunning);
-  if (!is_pipelined_) LeavePipeline();  // it won't run again
+  const bool may_run_again = result.has_points() && !is_attempt_;
+  if (!is_pipelined_ && !may_run_again) LeavePipeline();
   for (const std::string& one : replies) *reply_bytes += one.size();
   OnRun(first, /*is_home=*/true, result, std::move(replies));
+  if (may_run_again && !is_answered() && pipeline_ == nullptr) JoinPipeline();
   // A request with ONCE that has written nothing has no receipt, and may be repeated (EndsSeries).
   return result.is_write || !request.once.has_value();
 }
@@ -314,12 +316,15 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
   PeerReply outcome = OutcomeOf(result, std::move(replies));
   outcome.is_idle = is_attempt_ && retry.kind().is_named && !result.is_write;
   auto take = [self = shared_from_this(), may_repeat,
-               outcome = std::move(outcome)](std::string_view lost) mutable {
+               outcome = std::move(outcome)](const Passage& passage) mutable {
+    const std::string_view lost = passage.error;
     const bool is_void = !lost.empty() && !SaysInDoubt(lost);
     if (self->is_attempt_ && (may_repeat || is_void)) {
       self->Finish(PeerReply::GivenBack());
     } else if (may_repeat) {
       self->Retry(Attempted::kNotRun, self->home_.NowMs());
+    } else if (passage.is_undone) {
+      self->OnUndone(passage.stands_in_part);
     } else {
       self->Finish(lost.empty() ? std::move(outcome) : PeerReply::Error(lost));
     }

@@ -73,6 +73,11 @@ class RouteHost {
                            Task then) = 0;
   // Puts the answer to a command into its client's place.
   virtual void Reply(const Routed& routed, PeerReply&& reply) = 0;
+  // Makes operations of the requests that ran at once, and whose replies wait for gates
+  // (Operation::AdoptGated).
+  virtual void AdoptGated() = 0;
+  // The client's such requests in front of this place can't run again. Slot 0: all of them.
+  virtual void OvertakeGated(uint64_t client, uint64_t slot) = 0;
   // See Operation::HoldClient.
   virtual void Release(uint64_t client) = 0;
 };

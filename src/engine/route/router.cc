@@ -266,6 +266,11 @@ void Router::Pump(uint32_t partition) {
       Refuse(TakeFront(&lane.held), kTryAgain);
       continue;
     }
+    if (lane.held.front()->is_set_back) {
+      Leave(*lane.held.front());
+      host_->PassOn({TakeFront(&lane.held)});
+      continue;
+    }
     if (here) {
       std::shared_ptr<Routed> routed = TakeFront(&lane.held);
       Leave(*routed);
@@ -369,6 +374,11 @@ void Router::TakeBack(std::shared_ptr<Routed> routed, Attempted how) {
   BringBack(std::move(routed), how);
 }
 
+void Router::OnStepDown(uint32_t partition) {
+  const Lane& lane = Look(partition);
+  if (lane.posted && !lane.fencing) BeginFence(partition);
+}
+
 void Router::Fenced(uint32_t partition) {
   Lane& lane = lanes_.at(partition);
   CHECK(lane.fencing && lane.sent == 0);
@@ -384,6 +394,7 @@ void Router::NoteExecuted(const Routed& routed) {
 }
 
 bool Router::IsOvertaken(const Routed& routed) const {
+  if (routed.retry.was_undone()) return false;
   const LaneOrder* const order = host_->OrderOf(routed);
   return order != nullptr && routed.IsOvertaken(routed.request.id, order->last_run);
 }

@@ -76,7 +76,7 @@ class RouterHost {
   virtual raft::NodeId LeaderOf(uint32_t partition) const = 0;
   virtual uint64_t TermOf(uint32_t partition) const = 0;  // see PartitionStanding
   // Others have the partition's slots now (SlotMap::IsSealed), and get these requests. None of them
-  // has been executed since it was submitted or came back.
+  // has been executed since it was submitted or came back. PassOn also takes what is set back.
   virtual bool IsSealed(uint32_t /*partition*/) const { return false; }
   virtual void PassOn(RoutedRequests /*requests*/) {}
   // The link to send to a node by; 0: none is up.
@@ -168,6 +168,8 @@ class Router {
   // back.
   void TakeBack(std::shared_ptr<Routed> routed, Attempted how);
   void Fenced(uint32_t partition);
+  // What has run at this node may come back, even after it leads again.
+  void OnStepDown(uint32_t partition);
   // The request may have been executed, which earlier ones of its connection have to know.
   void NoteExecuted(const Routed& routed);
   void OnReply(uint64_t link, PeerReply&& reply);

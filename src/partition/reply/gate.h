@@ -10,11 +10,24 @@
 
 namespace holdfast::engine {
 
+// A place in a partition's log: the first so many bytes of an entry's payload.
+struct LogPoint {
+  static constexpr uint32_t kWhole = UINT32_MAX;
+
+  uint64_t index = 0;  // 0: none
+  uint32_t bytes = 0;
+
+  bool is_set() const { return index != 0; }
+  auto operator<=>(const LogPoint&) const = default;
+};
+
 struct Gate {
   uint64_t index = 0;  // the partition's commit index must have reached this
   uint64_t round = 0;  // this read round must have been confirmed
+  // Where the request has run, if its reply can outlive the leadership (former_term.h).
+  LogPoint point = {};
 
-  bool operator==(const Gate&) const = default;
+  bool OpensWith(const Gate& other) const { return index == other.index && round == other.round; }
 };
 
 // Something that waits for a gate outside of a client's ReplyQueue, such as the reply for a client
@@ -22,10 +35,14 @@ struct Gate {
 class GateWaiter {
  public:
   virtual ~GateWaiter() = default;
-  // The gate is open.
+  // The gate is open, or the log has become final up to its point.
   virtual void OnGateOpen() = 0;
+  // The log will never reach the gate's point, so the request has changed nothing.
+  virtual void OnGateUndone() { OnGateLost(/*proposed=*/false); }
   // The partition lost its leadership before the gate opened. `proposed`: see LostReply.
   virtual void OnGateLost(bool proposed) = 0;
+  // Whether INFO counts it among the lost writes, if the gate has a point.
+  virtual bool IsOfWrite() const { return false; }
 };
 
 // Everything that waits for gates of one partition, by what it waits for. Loop thread only.

@@ -17,18 +17,32 @@ namespace holdfast::engine {
 // A reply that is delivered by its address: its client may be on another core.
 class RemoteReply final : public GateWaiter {
  public:
-  RemoteReply(PartitionHost* host, const ReplyAddress& address, std::string bytes, bool is_write)
-      : host_(host), address_(address), bytes_(std::move(bytes)), is_write_(is_write) {}
+  RemoteReply(Partition* partition, const ReplyAddress& address, std::string bytes, bool is_write,
+              OwnedArgs args)
+      : partition_(partition),
+        address_(address),
+        bytes_(std::move(bytes)),
+        args_(std::move(args)),
+        is_write_(is_write) {}
 
-  void OnGateOpen() override { host_->Deliver(address_, std::move(bytes_)); }
-  void OnGateLost(bool proposed) override {
-    host_->Deliver(address_, "-" + std::string(LostReply(is_write_, proposed)) + "\r\n");
+  void OnGateOpen() override { partition_->host()->Deliver(address_, std::move(bytes_)); }
+  void OnGateUndone() override {
+    BlockedRequest request;
+    request.address = address_;
+    request.args = std::move(args_);
+    partition_->host()->Requeue(partition_, std::move(request));
   }
+  void OnGateLost(bool proposed) override {
+    const std::string error(LostReply(is_write_, proposed));
+    partition_->host()->Deliver(address_, "-" + error + "\r\n");
+  }
+  bool IsOfWrite() const override { return is_write_; }
 
  private:
-  PartitionHost* host_;
+  Partition* partition_;
   ReplyAddress address_;
   std::string bytes_;
+  OwnedArgs args_;  // of a request that was blocked
   bool is_write_;
 };
 
@@ -41,7 +55,9 @@ class ReplyWaiter final : public GateWaiter {
       : reply_(std::move(reply)), is_write_(is_write), kind_(kind), done_(std::move(done)) {}
 
   void OnGateOpen() override { done_(std::move(reply_)); }
+  void OnGateUndone() override { done_(PeerReply::Back(PeerOutcome::kUndone)); }
   void OnGateLost(bool proposed) override { done_(LostAnswer(kind_, is_write_, proposed)); }
+  bool IsOfWrite() const override { return is_write_; }
 
  private:
   PeerReply reply_;

@@ -29,10 +29,14 @@ ExecResult LocalTxn::Finish(Outcome* outcome, bool unconfirmed) {
   result.others.reserve(members_.size() - 1);
   const bool needs_entries = NeedsEntries();
   if (needs_entries) NameNeeds();
+  // A read that has left some partitions for good can't run again, nor one that has published.
+  const bool may_run_again = changes_ || (!unconfirmed && outcome->committed.empty());
   for (const Member& member : members_) {
     if (!member.used) continue;
     Partition* const partition = member.partition;
     Outcome own;
+    own.client = may_run_again ? outcome->client : 0;
+    own.deferred = outcome->deferred;
     own.wrote = needs_entries;
     own.needs_round = outcome->needs_round;
     own.index = own.wrote ? partition->open_index_ : member.seen;

@@ -87,7 +87,9 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
   return admission;
 }
 
-void Participant::Take(const TxnMessage& message, const NamedAttempt& attempt, Done done) {
+void Participant::Take(const PeerRequest& request, Done done) {
+  const TxnMessage& message = *request.txn;
+  const NamedAttempt attempt = request.attempt();
   const std::string_view refusal = partition_->WhyRefused(0);
   if (!refusal.empty()) return done(PeerReply::Error(refusal));
   partition_->NoteBegin();
@@ -101,6 +103,8 @@ void Participant::Take(const TxnMessage& message, const NamedAttempt& attempt, D
   if (has_committed && attempt.is_set()) {
     partition_->notes().AddReplies(attempt, answer.replies, result.outcome);
   }
+  // A coordinator on this node is no client, but waits for the log in the same way.
+  if (has_committed && request.sender == nullptr) result.outcome.client = UINT64_MAX;
   auto reply = std::make_unique<ReplyWaiter>(std::move(answer), /*is_write=*/has_committed,
                                              RetryState::Kind{.writes = commits}, std::move(done));
   const auto waiter = std::holds_alternative<TxnWait>(message.step)

@@ -48,7 +48,7 @@ class Participant {
   // Partition::Admit, for a step.
   Admission Admit(const Origin& origin, const TxnMessage& message) const;
   // Executes a step. `done` gets the reply when its gate is open. REQUIRES: the step is admitted.
-  void Take(const TxnMessage& message, const NamedAttempt& attempt, Done done);
+  void Take(const PeerRequest& request, Done done);
   // REQUIRES: the partition is ready, and nothing is suspended.
   void Tick();
   // Called when the partition loses its leadership.

@@ -173,10 +173,12 @@ void WaitingRequests::AnswerInVain(const BlockedRequest& request) {
   }
   partition_->Account(request.request(), request.caller, 0, reply);
   outcome.saw_keys = true;
+  outcome.client = caller.client;
   if (caller.once != nullptr) partition_->receipts().KeepReplies(caller, {&reply, 1}, &outcome);
   LeftLine(request);
   const ExecResult result = partition_->Finish(outcome);
-  partition_->DeliverAt(result.gate, result.is_write, request.address, std::move(reply));
+  partition_->DeliverAt(result.gate, result.is_write, request.address, std::move(reply),
+                        result.has_points() ? OwnedArgs(request.args) : OwnedArgs());
 }
 
 void WaitingRequests::GiveBlockedBack() {

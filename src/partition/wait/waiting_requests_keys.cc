@@ -26,6 +26,7 @@ struct ServedAnswer {
   bool is_write;
   ReplyAddress address;
   std::string reply;
+  OwnedArgs args;  // if it may have to wait again
 };
 
 }  // namespace
@@ -166,6 +167,7 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
     context.PassOnKeyEvents();
     Outcome outcome;
     outcome.index = context.gate_index();
+    outcome.client = caller.client;
     outcome.wrote = context.emitted();
     outcome.saw_keys = context.saw_keys_;
     outcome.saw_memory = partition_->keyspace().map().IsInMemory(db);
@@ -181,13 +183,15 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
     if (caller.once != nullptr) partition_->receipts().KeepReplies(caller, {&reply, 1}, &outcome);
     if (caller.attempt.is_set()) partition_->NoteReplies(caller.attempt, {&reply, 1}, &outcome);
     const ExecResult result = partition_->Finish(outcome);
-    answers.push_back({result.gate, result.is_write, request.address, std::move(reply)});
+    answers.push_back({result.gate, result.is_write, request.address, std::move(reply),
+                       result.has_points() ? OwnedArgs(request.args) : OwnedArgs()});
     // It leaves the lines of its other keys as well (LOCKM … ANY).
     if (request.keys.size() > 1) LeftLine(request);
     return Served::kDone;
   });
   for (ServedAnswer& answer : answers) {
-    partition_->DeliverAt(answer.gate, answer.is_write, answer.address, std::move(answer.reply));
+    partition_->DeliverAt(answer.gate, answer.is_write, answer.address, std::move(answer.reply),
+                          std::move(answer.args));
   }
 }
 

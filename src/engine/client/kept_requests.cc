@@ -1,0 +1,190 @@
+#include "engine/client/kept_requests.h"
+
+#include <cstring>
+#include <span>
+#include <string_view>
+#include <utility>
+
+#include "base/check.h"
+#include "engine/client/client.h"
+#include "engine/client/client_request.h"
+#include "engine/core.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+namespace {
+
+constexpr size_t kLeastKeptCapacity = 256;
+// A larger buffer is freed when it is empty.
+constexpr size_t kMostIdleKeptCapacity = size_t{16} << 10;
+
+template <typename Value>
+char* PutRaw(char* to, const Value& value) {
+  std::memcpy(to, &value, sizeof value);
+  return to + sizeof value;
+}
+
+template <typename Value>
+Value TakeRaw(const char** from) {
+  Value value;
+  std::memcpy(&value, *from, sizeof value);
+  *from += sizeof value;
+  return value;
+}
+
+// Has the partition deliver the replies that have waited for a gate in the client's queue, each to
+// a slot of its own. `shared`: the requests of one slot. False: they don't wait there.
+bool SplitReplies(Client* client, std::span<KeptRequests::Kept> shared) {
+  const auto has_point = [](const KeptRequests::Kept& one) { return one.place.point.is_set(); };
+  if (!std::ranges::all_of(shared, has_point)) return false;
+  const std::optional<ReplyQueue::Gated> gated =
+      client->replies.Split(shared.front().place.slot, shared.size());
+  if (!gated.has_value()) return false;
+  size_t begin = 0;
+  for (size_t i = 0; i < shared.size(); ++i) {
+    KeptRequests::Place& place = shared[i].place;
+    // The last reply may end with a value, which came after its request was kept.
+    const size_t end = i + 1 == shared.size() ? gated->bytes.size() : place.end;
+    place.slot = SlotOfPart(place.slot, i + 1);
+    gated->partition->DeliverAt({gated->gate.index, gated->gate.round, place.point},
+                                gated->is_write, {client->core->number(), client->id, place.slot},
+                                gated->bytes.substr(begin, end - begin));
+    begin = end;
+  }
+  return true;
+}
+
+// Has the client wait for a blocking request that may run again. False: it has gone on.
+bool WaitAgain(Client* client, const Operation::Description& description, bool is_last) {
+  if (client->WaitsForKeysAt(description.slot)) return true;
+  if (!is_last || client->is_held()) return false;
+  client->WaitForKeys(description.request.commands[0].args.args(), description.slot);
+  return true;
+}
+
+}  // namespace
+
+// ---- The buffer
+
+char* KeptRequests::Add(const Head& head) {
+  if (capacity_ - end_ < head.size) Grow(head.size);
+  char* const record = buffer_.get() + end_;
+  end_ += head.size;
+  return PutRaw(record, head);
+}
+
+void KeptRequests::Grow(size_t more) {
+  const size_t used = end_ - begin_;
+  capacity_ = std::max(kLeastKeptCapacity, 2 * used + more);
+  auto buffer = std::make_unique_for_overwrite<char[]>(capacity_);
+  if (used > 0) std::memcpy(buffer.get(), buffer_.get() + begin_, used);
+  buffer_ = std::move(buffer);
+  begin_ = 0;
+  end_ = used;
+}
+
+void KeptRequests::Keep(const Place& place, const Request& request, Setting setting,
+                        const Once* once) {
+  size_t size = sizeof(Head) + (once == nullptr ? 0 : sizeof(Once));
+  for (const std::string_view arg : request.args) size += sizeof(uint32_t) + arg.size();
+  char* to = Add({place, size, request.command, static_cast<uint32_t>(request.args.size()),
+                  request.db, setting, once != nullptr});
+  if (once != nullptr) to = PutRaw(to, *once);
+  for (const std::string_view arg : request.args) {
+    to = PutRaw(to, static_cast<uint32_t>(arg.size()));
+    to += arg.copy(to, arg.size());
+  }
+}
+
+void KeptRequests::Keep(const Place& place, Describer describe, size_t bytes) {
+  Add({place, sizeof(Head)});
+  described_.push_back({std::move(describe), bytes});
+  described_bytes_ += bytes;
+}
+
+KeptRequests::Head KeptRequests::FirstHead() const {
+  const char* from = buffer_.get() + begin_;
+  return TakeRaw<Head>(&from);
+}
+
+void KeptRequests::DropFirst(const Head& head) {
+  begin_ += head.size;
+  if (head.command != nullptr) return;
+  described_bytes_ -= described_.front().bytes;
+  described_.pop_front();
+}
+
+void KeptRequests::DropBefore(uint64_t slot) {
+  while (!empty()) {
+    const Head head = FirstHead();
+    if (head.place.slot >= slot) return;
+    DropFirst(head);
+  }
+}
+
+void KeptRequests::Reset() {
+  begin_ = end_ = described_bytes_ = 0;
+  described_.clear();
+  if (capacity_ <= kMostIdleKeptCapacity) return;
+  buffer_ = nullptr;
+  capacity_ = 0;
+}
+
+// ---- Operations
+
+Operation::Description KeptRequests::DescribeFirst(const Client& client, const Head& head) {
+  if (head.command == nullptr) return described_.front().describe(client);
+  const char* from = buffer_.get() + begin_ + sizeof(Head);
+  std::optional<Once> once;
+  if (head.has_once) once = TakeRaw<Once>(&from);
+  std::vector<std::string_view> args(head.arguments);
+  for (std::string_view& arg : args) {
+    const auto size = TakeRaw<uint32_t>(&from);
+    arg = {from, size};
+    from += size;
+  }
+  return DescribeAgain(client, {head.command, head.db, OwnedArgs(args)}, head.setting, once);
+}
+
+std::vector<KeptRequests::Kept> KeptRequests::TakeAll(const Client& client) {
+  std::vector<Kept> all;
+  while (!empty()) {
+    const Head head = FirstHead();
+    Kept& one = all.emplace_back(Kept{head.place, std::nullopt});
+    if (head.place.slot >= overtaken_before_) one.description = DescribeFirst(client, head);
+    DropFirst(head);
+  }
+  Clear();
+  return all;
+}
+
+void AdoptKeptRequests(Client* client) {
+  ReplyQueue& replies = client->replies;
+  if (replies.kept().empty()) return;
+  std::vector<KeptRequests::Kept> all = replies.kept().TakeAll(*client);
+  Operation::Series series;
+  bool ends_pipeline = false;
+  for (auto first = all.begin(); first != all.end();) {
+    const uint64_t slot = first->place.slot;
+    const auto is_apart = [slot](const KeptRequests::Kept& one) { return one.place.slot != slot; };
+    const std::span shared(first, std::find_if(first, all.end(), is_apart));
+    first += std::ssize(shared);
+    if (!replies.IsUnfilled(slot) && !SplitReplies(client, shared)) continue;
+    for (KeptRequests::Kept& one : shared) {
+      if (!one.description.has_value() || client->closing) continue;
+      Operation::Description& description = *one.description;
+      description.slot = one.place.slot;
+      const bool is_last = &one == &all.back() && slot == replies.last_slot() &&
+                           (!client->is_held() || client->WaitsForKeysAt(slot));
+      const bool blocks = RetryState::Kind::Of(description.request).blocks;
+      if (blocks && !WaitAgain(client, description, is_last)) continue;
+      series.push_back(NewOperation(*client, std::move(description)));
+      ends_pipeline = is_last;
+    }
+  }
+  if (series.empty()) return;
+  Operation::AdoptGated(series, ends_pipeline);
+  for (const std::shared_ptr<Operation>& one : series) HoldFor(client, one.get());
+}
+
+}  // namespace holdfast::engine
