@@ -63,7 +63,7 @@ void RetryState::Begin(int64_t now_ms, PeerRequest* request) {
   }
 }
 
-std::string_view RetryState::End(Attempted how, int64_t now_ms, int64_t since_ms) {
+std::string_view RetryState::End(Attempted how, int64_t now_ms, int64_t since_ms, uint64_t term) {
   const bool is_unconfirmed = how == Attempted::kUnconfirmed;
   was_undone_ = how == Attempted::kUndone;
   was_void_ = how == Attempted::kOutlived || how == Attempted::kRecalled || was_undone_;
@@ -76,16 +76,14 @@ std::string_view RetryState::End(Attempted how, int64_t now_ms, int64_t since_ms
     AddDoubt(kind_.has_receipt ? since_ms + kind_.repeat_for_ms : 0, 0);
   } else if (was_void_) {
     if (NoteLoss(/*is_unconfirmed=*/false, since_ms)) return {};
-    const bool is_too_often = how == Attempted::kRecalled ? ++recalls_ >= kMostRecalls
-                                                          : std::exchange(has_lost_leader_, true);
+    const bool is_too_often = how == Attempted::kOutlived ? CountLostLeader(term) : CountLostLink();
     if (is_too_often) return Refusal(kLeadersLost);
   } else if (how == Attempted::kLost || how == Attempted::kApplied ||
              (is_unconfirmed && kind_.writes)) {
     const bool only_waited = NoteLoss(is_unconfirmed, now_ms);
     if (kind_.blocks && since_ms - attempt_ms_ > kSettlesMs) Settle();
     AddDoubt(attempt_ms_ + kind_.repeat_for_ms, kind_.blocks ? since_ms + kAskAgainMs : 0);
-    // The request may be what ends one leader after the other.
-    if (std::exchange(has_lost_leader_, true) && !only_waited) return Refusal(kLeadersLost);
+    if (CountLostLeader(term) && !only_waited) return Refusal(kLeadersLost);
   }
   return MayBegin(now_ms) ? std::string_view() : Doubt();
 }
@@ -98,12 +96,21 @@ bool RetryState::NoteLoss(bool is_unconfirmed, int64_t ended_ms) {
   return only_waited;
 }
 
+// The request may be what ends one leader after the other. But a leader whose link has broken may
+// get it again before it is replaced.
+bool RetryState::CountLostLeader(uint64_t term) {
+  constexpr uint8_t kUnknown = UINT8_MAX;
+  const auto leader = static_cast<uint8_t>(term == 0 ? kUnknown : 1 + term % (kUnknown - 1));
+  const uint8_t earlier = std::exchange(lost_leader_, leader);
+  return earlier == leader && leader != kUnknown ? CountLostLink() : earlier != 0;
+}
+
 std::string_view RetryState::Doubt() const { return is_applied_ ? kInDoubtButApplied : kInDoubt; }
 
 void RetryState::NoteBlocked() {
   Settle();
   has_waited_ = true;
-  has_lost_leader_ = false;
+  lost_leader_ = 0;
   RenewDeadline();
 }
 

@@ -53,8 +53,9 @@ class RetryState {
   static constexpr int64_t kSettlesMs = 5000;
   // For how long after a loss leaders may be asked for a mark (partition/wait/served_requests.h).
   static constexpr int64_t kAskAgainMs = 15'000;
-  // A request may be what breaks its links, as one that is too large for them.
-  static constexpr uint8_t kMostRecalls = 10;
+  // A request may be what breaks its links, as one that is too large for them. Any loss that hasn't
+  // ended a further leader's process counts here.
+  static constexpr uint8_t kMostLostLinks = 10;
 
   struct Kind {
     bool writes = false;
@@ -90,7 +91,9 @@ class RetryState {
   void Begin(int64_t now_ms, PeerRequest* request);
   // Notes how the attempt ended. Returns the request's error; empty: it may run again. `since_ms`:
   // when a lost commit was sent, or else the earliest time at which the attempt may have ended.
-  [[nodiscard]] std::string_view End(Attempted how, int64_t now_ms, int64_t since_ms);
+  // `term`: that of the leader which the attempt went to; 0: unknown.
+  [[nodiscard]] std::string_view End(Attempted how, int64_t now_ms, int64_t since_ms,
+                                     uint64_t term = 0);
   // Notes that the request waits for keys, which proves that no earlier attempt has served it.
   void NoteBlocked();
   // Notes that a lost read has run, and the log has this digest of its reply (DigestOfReplies). It
@@ -112,6 +115,9 @@ class RetryState {
  private:
   // Notes an attempt whose reply is lost. Returns whether it had only waited for keys.
   bool NoteLoss(bool is_unconfirmed, int64_t ended_ms);
+  // These two count a loss, and return whether the request has had too many.
+  bool CountLostLeader(uint64_t term);
+  bool CountLostLink() { return ++lost_links_ >= kMostLostLinks; }
   std::string_view Doubt() const;
   void Settle();
   void AddDoubt(int64_t repeat_until_ms, int64_t marks_until_ms);
@@ -128,8 +134,8 @@ class RetryState {
   bool is_applied_ = false;  // it has run for sure, and only its reply is unknown
   bool was_void_ = false;
   bool was_undone_ = false;
-  bool has_lost_leader_ = false;
-  uint8_t recalls_ = 0;
+  uint8_t lost_leader_ = 0;  // stands for the term of the last one; 0: none
+  uint8_t lost_links_ = 0;
   bool has_waited_ = false;
   bool is_settled_ = false;  // the request still carries a doubt that is over, maybe its sender's
 };

@@ -15,6 +15,7 @@ from slots import key_of
 
 PARTITIONS = 2
 NEAR, FAR = key_of(0, PARTITIONS), key_of(1, PARTITIONS)
+SOON = {"cluster_election_timeout": 600 * SLOWNESS}
 LARGE = b"x" * (3 << 20)
 
 
@@ -24,7 +25,7 @@ def roles(server: Server) -> list[str]:
 
 def start(**options) -> list[Server]:
     """The first one leads."""
-    nodes = cluster(**{"partitions": PARTITIONS, "cores": 2, "rebalance": "no", **CALM, **options})
+    nodes = cluster(**{"partitions": PARTITIONS, "cores": 2, "rebalance": "no", **CALM, **SOON, **options})
     lead_all(nodes[0], PARTITIONS)
     return nodes
 
@@ -41,7 +42,9 @@ def cut_off(nodes: list[Server]):
 def replace_leader(nodes: list[Server]) -> None:
     with paused(nodes[0]):
         for follower in nodes[1:]:
-            follower.start()
+            follower.launch()
+        for follower in nodes[1:]:
+            follower.wait_ready()
         with nodes[1].client(timeout=10 * PATIENCE) as c:
             equal(c("MSET", NEAR, 1, FAR, 1), "OK")
 

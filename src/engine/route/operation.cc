@@ -403,7 +403,13 @@ void Operation::OnServed(std::string served) {
 }
 
 void Operation::OnGivenBack(OwnedArgs args) {
-  CHECK(blocks() && state_ == State::kRouted);
+  CHECK(blocks());
+  if (request.IsMultiPartition()) {
+    if (!is_in_key_queues_) return OnUndone(/*stands_in_part=*/false);
+    is_end_undone_ = true;
+    return Wake(home_);
+  }
+  CHECK(state_ == State::kRouted);
   request.commands[0].args = std::move(args);
   // It goes in front of the requests that came while it waited, but not of its connection's.
   request.id = Previous() == nullptr ? 0 : home_.router().next_id();

@@ -408,6 +408,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool has_lost_lead_ = false;     // see MayBeSuperseded
   bool has_unwatched_ = false;     // a local transaction has ended its watches
   bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `partitions_`
+  bool is_end_undone_ = false;     // then: it was timed out by a leader that has stepped down since
   uint32_t timed_at_ = 0;          // then: the one that ends the wait
   std::weak_ptr<char> held_;       // lives while a partition's queue is going to wake it
   // Values that were loaded for it in one partition stay while it waits for those of the next.

@@ -230,10 +230,12 @@ void Operation::Block(const LocalTxn::Blocked& blocked) {
     }
     if (!is_in_key_queues_) {
       is_in_key_queues_ = true;
+      is_end_undone_ = false;
       timed_at_ = partition->id();
       entry.once = request.once;
       // When its node asks again, that attempt takes the place of this one (TakeMarked).
       if (is_attempt_) entry.caller.author = request.author;
+      if (!is_attempt_) entry.caller.client = request.client;
       if (wait.timeout_ms > 0) {
         entry.deadline_ms = std::max(now_ms + 1, retry.began_ms() + wait.timeout_ms);
       }
@@ -264,6 +266,7 @@ bool Operation::NoticeEndOfWait() {
   if (host_.map().Find(timed_at_) == nullptr) return false;
   if (partitions_[at]->waits().IsWaiting(reply)) return false;
   LeaveKeyQueues();
+  if (std::exchange(is_end_undone_, false)) return false;
   Enter(State::kRunning);
   return true;
 }

@@ -31,7 +31,7 @@ bool Routed::IsOvertaken(uint64_t place, const LastRun& last) const {
 std::optional<PeerReply> Routed::OnBack(Attempted how, int64_t now_ms, int64_t since_ms) {
   // The node has forgotten its watches with the link.
   if (how == Attempted::kLost && request.type == PeerRequestType::kUnwatch) return PeerReply();
-  const std::string_view error = retry.End(how, now_ms, since_ms);
+  const std::string_view error = retry.End(how, now_ms, since_ms, request.term);
   if (!error.empty()) return PeerReply::Error(error);
   if (!cancel.has_value()) return std::nullopt;
   if (cancel == PeerCancelMode::kGone) return GiveUp();
