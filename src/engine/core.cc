@@ -365,7 +365,7 @@ void Core::LoseGates(Partition* partition) {
 
 void Core::AdoptGated() {
   for (const auto* clients : {&clients_, &internal_clients_}) {
-    for (const auto& [id, client] : *clients) AdoptKeptRequests(client);
+    for (const auto& [id, client] : *clients) AdoptKeptRequests(client, /*has_later=*/false);
   }
 }
 

@@ -120,10 +120,9 @@ class CoreRouteHost final : public RouteHost {
 
   void AdoptGated() override { core_.AdoptGated(); }
 
-  void OvertakeGated(uint64_t id, uint64_t slot) override {
+  bool AdoptGatedOf(uint64_t id) override {
     Client* const client = core_.FindClient(id);
-    if (client == nullptr) return;
-    slot == 0 ? client->OvertakeKept() : client->replies.kept().Overtake(slot);
+    return client != nullptr && AdoptKeptRequests(client, /*has_later=*/true);
   }
 
   void Release(uint64_t id) override {

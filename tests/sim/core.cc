@@ -53,9 +53,9 @@ void Core::Reply(const engine::Routed& routed, engine::PeerReply&& reply) {
 
 void Core::AdoptGated() { node_->sessions()->AdoptGated(number_); }
 
-void Core::OvertakeGated(uint64_t client, uint64_t slot) {
-  if (node_->options().mutant != Mutant::kUndoneOvertaken)
-    node_->sessions()->Overtake(client, slot);
+bool Core::AdoptGatedOf(uint64_t client) {
+  return node_->options().mutant != Mutant::kUndoneOvertaken &&
+         node_->sessions()->AdoptGatedOf(client);
 }
 
 // ---- Messages and time

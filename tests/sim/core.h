@@ -57,7 +57,7 @@ class Core final : public engine::RouteHost, public engine::PeerLinks {
   }
   void Reply(const engine::Routed& routed, engine::PeerReply&& reply) override;
   void AdoptGated() override;
-  void OvertakeGated(uint64_t client, uint64_t slot) override;
+  bool AdoptGatedOf(uint64_t client) override;
   void Release(uint64_t) override {}
 
   // ---- engine::PeerLinks

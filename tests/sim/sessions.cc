@@ -205,24 +205,25 @@ bool Sessions::RunsAtOnce(engine::Operation* operation) {
 }
 
 void Sessions::AdoptGated(uint32_t core) {
-  const Mutant mutant = node_->options().mutant;
-  if (mutant == Mutant::kUndoneRefused || mutant == Mutant::kUndoneOutOfOrder) return;
-  for (auto& [client, session] : sessions_) {
-    if (session.core != core || session.gated.empty()) continue;
-    const bool ends_pipeline = *session.gated.rbegin() == session.requests.size();
-    engine::Operation::Series series;
-    for (const uint64_t slot : std::exchange(session.gated, {})) {
-      series.push_back(NewOperation({core, client, slot}));
-      session.adopted.insert(slot);
-    }
-    engine::Operation::AdoptGated(series, ends_pipeline);
+  for (const auto& [client, session] : sessions_) {
+    if (session.core == core) AdoptGatedOf(client);
   }
 }
 
-void Sessions::Overtake(uint64_t client, uint64_t slot) {
+bool Sessions::AdoptGatedOf(uint64_t client) {
+  const Mutant mutant = node_->options().mutant;
+  if (mutant == Mutant::kUndoneRefused || mutant == Mutant::kUndoneOutOfOrder) return false;
   const auto it = sessions_.find(client);
-  if (it == sessions_.end()) return;
-  std::erase_if(it->second.gated, [slot](uint64_t earlier) { return earlier < slot; });
+  if (it == sessions_.end() || it->second.gated.empty()) return false;
+  Session& session = it->second;
+  const bool ends_pipeline = *session.gated.rbegin() == session.requests.size();
+  engine::Operation::Series series;
+  for (const uint64_t slot : std::exchange(session.gated, {})) {
+    series.push_back(NewOperation({session.core, client, slot}));
+    session.adopted.insert(slot);
+  }
+  engine::Operation::AdoptGated(series, ends_pipeline);
+  return true;
 }
 
 void Sessions::EndWait(const ReplyAddress& place, engine::PeerCancelMode mode) {

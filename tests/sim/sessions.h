@@ -36,7 +36,7 @@ class Sessions {
   bool Repeat(const engine::ReplyAddress& place);
   // See engine::RouteHost.
   void AdoptGated(uint32_t core);
-  void Overtake(uint64_t client, uint64_t slot);
+  bool AdoptGatedOf(uint64_t client);
   // See engine::PartitionHost.
   void Deliver(const engine::ReplyAddress& place, std::string bytes);
   void Requeue(engine::BlockedRequest request);

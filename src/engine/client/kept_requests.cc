@@ -57,7 +57,7 @@ bool SplitReplies(Client* client, std::span<KeptRequests::Kept> shared) {
 // Has the client wait for a blocking request that may run again. False: it has gone on.
 bool WaitAgain(Client* client, const Operation::Description& description, bool is_last) {
   if (client->WaitsForKeysAt(description.slot)) return true;
-  if (!is_last || client->is_held()) return false;
+  if (!is_last) return false;
   client->WaitForKeys(description.request.commands[0].args.args(), description.slot);
   return true;
 }
@@ -158,9 +158,9 @@ std::vector<KeptRequests::Kept> KeptRequests::TakeAll(const Client& client) {
   return all;
 }
 
-void AdoptKeptRequests(Client* client) {
+bool AdoptKeptRequests(Client* client, bool has_later) {
   ReplyQueue& replies = client->replies;
-  if (replies.kept().empty()) return;
+  if (replies.kept().empty()) return false;
   std::vector<KeptRequests::Kept> all = replies.kept().TakeAll(*client);
   Operation::Series series;
   bool ends_pipeline = false;
@@ -174,7 +174,7 @@ void AdoptKeptRequests(Client* client) {
       if (!one.description.has_value() || client->closing) continue;
       Operation::Description& description = *one.description;
       description.slot = one.place.slot;
-      const bool is_last = &one == &all.back() && slot == replies.last_slot() &&
+      const bool is_last = !has_later && &one == &all.back() && slot == replies.last_slot() &&
                            (!client->is_held() || client->WaitsForKeysAt(slot));
       const bool blocks = RetryState::Kind::Of(description.request).blocks;
       if (blocks && !WaitAgain(client, description, is_last)) continue;
@@ -182,9 +182,10 @@ void AdoptKeptRequests(Client* client) {
       ends_pipeline = is_last;
     }
   }
-  if (series.empty()) return;
+  if (series.empty()) return false;
   Operation::AdoptGated(series, ends_pipeline);
   for (const std::shared_ptr<Operation>& one : series) HoldFor(client, one.get());
+  return true;
 }
 
 }  // namespace holdfast::engine

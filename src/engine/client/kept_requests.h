@@ -1,6 +1,7 @@
 // The requests of one client that ran at once in a cluster, until their replies have left. Such a
 // request has no Operation. If its partition steps down, it gets one from here, and runs again if
-// the log lacks it (partition/reply/former_term.h).
+// the log lacks it (partition/reply/former_term.h). It also gets one if a distributed transaction
+// has to wait for it.
 //
 // That is rare, so keeping a command only appends it to one buffer.
 //
@@ -99,7 +100,8 @@ class KeptRequests {
 };
 
 // Makes operations of the client's kept requests whose replies still wait; see
-// RouteHost::AdoptGated. The client is held until all are answered.
-void AdoptKeptRequests(Client* client);
+// RouteHost::AdoptGated. The client is held until all are answered. Returns whether there are any.
+// `has_later`: a later request may be under way that has no place for its reply yet.
+bool AdoptKeptRequests(Client* client, bool has_later);
 
 }  // namespace holdfast::engine

@@ -133,10 +133,9 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void AdoptBlocked(Args args);
   // The request ran at once, and was suspended. Under the partition's core lock.
   void AdoptSuspended(Partition* partition);
-  // These requests of one connection ran at once, and their replies wait for gates while a
-  // partition steps down. They take their places in the pipeline, by those of their replies.
-  // OnDelivered or OnUndone follows for each. `ends_pipeline`: the client has sent nothing behind
-  // the last one.
+  // These requests of one connection ran at once, and their replies wait for gates. They take
+  // their places in the pipeline, by those of their replies. OnDelivered or OnUndone follows for
+  // each. `ends_pipeline`: the client has sent nothing behind the last one.
   static void AdoptGated(const Series& series, bool ends_pipeline);
 
   // ---- After the start, while there is no reply: the client waits for it, or goes on.

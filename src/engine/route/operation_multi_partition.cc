@@ -235,7 +235,12 @@ void Operation::GoElsewhere() {
   if (is_attempt_ && (is_forwarded || blocks())) return GiveBack();
   LeaveKeyQueues();
   if (Previous() != nullptr) return;  // it stays queued
-  if (is_distributed) return Coordinate();
+  if (is_distributed) {
+    // Its steps outlast a change of leaders, so it also waits for earlier requests that ran at
+    // once.
+    if (!is_attempt_ && is_ordered_ && host_.AdoptGatedOf(reply.client)) return;
+    return Coordinate();
+  }
   request.partition = partition_ids_.front();
   if (!blocks() && DelegateToLeader()) return;
   Submit();

@@ -202,8 +202,6 @@ uint32_t Operation::MeetingPartition() {
 }
 
 void Operation::Coordinate() {
-  // Its steps wait for no earlier request that ran at once, and outlast a change of leaders.
-  if (!is_attempt_) host_.OvertakeGated(reply.client, reply_slot_);
   if (!MayShare()) return CoordinateAlone();
   if (YieldsToPipeline()) return;
   const Series series = SeriesToShare();

@@ -76,8 +76,8 @@ class RouteHost {
   // Makes operations of the requests that ran at once, and whose replies wait for gates
   // (Operation::AdoptGated).
   virtual void AdoptGated() = 0;
-  // The client's such requests in front of this place can't run again. Slot 0: all of them.
-  virtual void OvertakeGated(uint64_t client, uint64_t slot) = 0;
+  // The same for one client, which has sent a later request. False: it has none.
+  virtual bool AdoptGatedOf(uint64_t client) = 0;
   // See Operation::HoldClient.
   virtual void Release(uint64_t client) = 0;
 };
