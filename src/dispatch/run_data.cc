@@ -58,7 +58,7 @@ void KeepMultiPartitionCommand(Client* client, const Operation& operation) {
   const PeerCommand& one = request.commands[0];
   if (!operation.borrowed().empty()) {
     return KeepCommand(client, {one.command, operation.borrowed(), one.db}, request.partition,
-                       /*is_multi_partition=*/true, operation.reply_slot());
+                       /*is_multi_partition=*/true);
   }
   auto describe = [ended = operation.shared_from_this()](const Client& owner) {
     const PeerRequest& kept = ended->request;

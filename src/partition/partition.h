@@ -381,6 +381,16 @@ class Partition : public replica::StateMachine {
   // Ends a request: makes its gate, and serves blocked requests whose keys have changed.
   // `unconfirmed`: a read needs no read round.
   ExecResult Finish(Outcome& outcome, bool unconfirmed = false);
+  // Lets the reply of a request that has just run outlive the leadership, if that can end.
+  void MarkPoint(uint64_t client, Gate* gate) {
+    if (!former_term_.is_possible() || client == 0) return;
+    // The batch of a suspended script may never be proposed, or behind an entry of the group's own.
+    const LogPoint point =
+        runs_.holds_batch()
+            ? LogPoint{replica_->last_index() + 1, 1}
+            : LogPoint{open_index_, std::max(static_cast<uint32_t>(batch_.end().bytes), 1u)};
+    former_term_.Mark(client, point, commit_index_, gate);
+  }
   // Finish in all of a transaction's partitions. With ONCE, its replies are stored first.
   ExecResult EndTransaction(const Caller& caller, std::span<std::string> replies, Outcome* outcome);
   // The partition that has the receipt of a transaction with ONCE.
@@ -555,7 +565,7 @@ class Partition : public replica::StateMachine {
   WaitingRequests waits_{this, host_};
   Receipts receipts_{this, host_};
   Notes notes_{this, host_, &batch_};
-  FormerTerm former_term_{this, host_, &batch_, &touched_};
+  FormerTerm former_term_{this, host_, &touched_};
   Histories histories_{this, host_};
   Latches latches_{this, host_, &expirer_, &load_};
   Participant participant_{this, host_};

@@ -17,15 +17,9 @@ data::Author AuthorOf(const Client& client) {
   return {client.core->engine().author_node(), client.id};
 }
 
-// The slot is 0 if there is nothing to keep.
-KeptRequests::Place PlaceToKeep(const Client& client, uint64_t slot) {
-  if (slot == 0 && client.reply_mode != ReplyMode::kOn) return {};
-  return client.replies.PlaceToKeep(slot);
-}
-
 // Keeps the command without a copy of its large argument.
-void KeepLarge(Client* client, const Request& request, KeptRequests::Setting setting,
-               const KeptRequests::Place& place) {
+[[gnu::noinline]] void KeepLarge(Client* client, const Request& request,
+                                 KeptRequests::Setting setting) {
   const Core::LargeArgument& large = client->core->large_argument;
   std::vector<std::string_view> others(request.args.begin(), request.args.end());
   const auto position = static_cast<size_t>(
@@ -39,7 +33,7 @@ void KeepLarge(Client* client, const Request& request, KeptRequests::Setting set
     if (position < args.size()) args[position] = large.bytes;
     return DescribeAgain(owner, {command, db, OwnedArgs(args)}, setting, once);
   };
-  client->replies.kept().Keep(place, std::move(describe), large.bytes.size());
+  KeepRequest(client, std::move(describe), large.bytes.size());
 }
 
 }  // namespace
@@ -119,20 +113,20 @@ Operation::Description DescribeAgain(const Client& client, PeerCommand&& command
 }
 
 void KeepCommand(Client* client, const Request& request, uint32_t partition,
-                 bool is_multi_partition, uint64_t slot) {
-  const KeptRequests::Place place = PlaceToKeep(*client, slot);
-  if (place.slot == 0) return;
+                 bool is_multi_partition) {
+  if (client->reply_mode != ReplyMode::kOn) return;
   const KeptRequests::Setting setting{partition, is_multi_partition,
                                       static_cast<uint8_t>(client->protocol)};
-  if (client->core->large_argument.buffer != nullptr) {
-    return KeepLarge(client, request, setting, place);
-  }
-  client->replies.kept().Keep(place, request, setting, client->once);
+  if (client->core->large_argument.buffer != nullptr) return KeepLarge(client, request, setting);
+  client->replies.kept().Keep(client->replies.last_place(), request, setting, client->once);
 }
 
 void KeepRequest(Client* client, KeptRequests::Describer describe, size_t bytes, uint64_t slot) {
-  const KeptRequests::Place place = PlaceToKeep(*client, slot);
-  if (place.slot != 0) client->replies.kept().Keep(place, std::move(describe), bytes);
+  if (client->reply_mode != ReplyMode::kOn) return;
+  ReplyQueue& replies = client->replies;
+  const KeptRequests::Place place =
+      slot == 0 ? replies.last_place() : KeptRequests::Place{slot, 0, {}};
+  replies.kept().Keep(place, std::move(describe), bytes);
 }
 
 std::shared_ptr<Operation> NewOperation(const Client& client,

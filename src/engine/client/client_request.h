@@ -29,11 +29,12 @@ Operation::Description Describe(const Client& client, uint32_t partition, PeerCo
 Operation::Description DescribeAgain(const Client& client, PeerCommand&& command,
                                      KeptRequests::Setting setting,
                                      const std::optional<Once>& once);
-// Keeps the command that has just run, if its reply waits (engine/client/kept_requests.h). `slot`:
-// the place of that reply; 0: the last one. REQUIRES: ExecResult::has_points.
+// Keeps the command that has just run, and has the client's last reply
+// (engine/client/kept_requests.h). REQUIRES: ExecResult::has_points.
 void KeepCommand(Client* client, const Request& request, uint32_t partition,
-                 bool is_multi_partition, uint64_t slot = 0);
-// The same for any request. `bytes`: what `describe` holds.
+                 bool is_multi_partition);
+// The same for any request. `bytes`: what `describe` holds. `slot`: that of its reply, if that may
+// not be the last one.
 void KeepRequest(Client* client, KeptRequests::Describer describe, size_t bytes, uint64_t slot = 0);
 // An operation on the client's core, not yet started.
 std::shared_ptr<Operation> NewOperation(const Client& client, Operation::Description&& description);

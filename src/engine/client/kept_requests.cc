@@ -17,12 +17,7 @@ namespace {
 constexpr size_t kLeastKeptCapacity = 256;
 // A larger buffer is freed when it is empty.
 constexpr size_t kMostIdleKeptCapacity = size_t{16} << 10;
-
-template <typename Value>
-char* PutRaw(char* to, const Value& value) {
-  std::memcpy(to, &value, sizeof value);
-  return to + sizeof value;
-}
+constexpr size_t kMostGuessedCapacity = size_t{1} << 20;
 
 template <typename Value>
 Value TakeRaw(const char** from) {
@@ -66,16 +61,9 @@ bool WaitAgain(Client* client, const Operation::Description& description, bool i
 
 // ---- The buffer
 
-char* KeptRequests::Add(const Head& head) {
-  if (capacity_ - end_ < head.size) Grow(head.size);
-  char* const record = buffer_.get() + end_;
-  end_ += head.size;
-  return PutRaw(record, head);
-}
-
 void KeptRequests::Grow(size_t more) {
   const size_t used = end_ - begin_;
-  capacity_ = std::max(kLeastKeptCapacity, 2 * used + more);
+  capacity_ = std::max({kLeastKeptCapacity, std::exchange(last_capacity_, 0), 2 * used + more});
   auto buffer = std::make_unique_for_overwrite<char[]>(capacity_);
   if (used > 0) std::memcpy(buffer.get(), buffer_.get() + begin_, used);
   buffer_ = std::move(buffer);
@@ -83,31 +71,14 @@ void KeptRequests::Grow(size_t more) {
   end_ = used;
 }
 
-void KeptRequests::Keep(const Place& place, const Request& request, Setting setting,
-                        const Once* once) {
-  size_t size = sizeof(Head) + (once == nullptr ? 0 : sizeof(Once));
-  for (const std::string_view arg : request.args) size += sizeof(uint32_t) + arg.size();
-  char* to = Add({place, size, request.command, static_cast<uint32_t>(request.args.size()),
-                  request.db, setting, once != nullptr});
-  if (once != nullptr) to = PutRaw(to, *once);
-  for (const std::string_view arg : request.args) {
-    to = PutRaw(to, static_cast<uint32_t>(arg.size()));
-    to += arg.copy(to, arg.size());
-  }
-}
-
 void KeptRequests::Keep(const Place& place, Describer describe, size_t bytes) {
-  Add({place, sizeof(Head)});
+  Add(place, 0)->command = nullptr;
   described_.push_back({std::move(describe), bytes});
   described_bytes_ += bytes;
 }
 
-KeptRequests::Head KeptRequests::FirstHead() const {
-  const char* from = buffer_.get() + begin_;
-  return TakeRaw<Head>(&from);
-}
-
-void KeptRequests::DropFirst(const Head& head) {
+void KeptRequests::DropFirst() {
+  const Head& head = first();
   begin_ += head.size;
   if (head.command != nullptr) return;
   described_bytes_ -= described_.front().bytes;
@@ -115,24 +86,23 @@ void KeptRequests::DropFirst(const Head& head) {
 }
 
 void KeptRequests::DropBefore(uint64_t slot) {
-  while (!empty()) {
-    const Head head = FirstHead();
-    if (head.place.slot >= slot) return;
-    DropFirst(head);
-  }
+  while (!empty() && first().place.slot < slot) DropFirst();
 }
 
 void KeptRequests::Reset() {
+  const size_t used = end_;
   begin_ = end_ = described_bytes_ = 0;
   described_.clear();
   if (capacity_ <= kMostIdleKeptCapacity) return;
+  last_capacity_ = std::min(used + used / 8, kMostGuessedCapacity);
   buffer_ = nullptr;
   capacity_ = 0;
 }
 
 // ---- Operations
 
-Operation::Description KeptRequests::DescribeFirst(const Client& client, const Head& head) {
+Operation::Description KeptRequests::DescribeFirst(const Client& client) {
+  const Head& head = first();
   if (head.command == nullptr) return described_.front().describe(client);
   const char* from = buffer_.get() + begin_ + sizeof(Head);
   std::optional<Once> once;
@@ -149,10 +119,9 @@ Operation::Description KeptRequests::DescribeFirst(const Client& client, const H
 std::vector<KeptRequests::Kept> KeptRequests::TakeAll(const Client& client) {
   std::vector<Kept> all;
   while (!empty()) {
-    const Head head = FirstHead();
-    Kept& one = all.emplace_back(Kept{head.place, std::nullopt});
-    if (head.place.slot >= overtaken_before_) one.description = DescribeFirst(client, head);
-    DropFirst(head);
+    Kept& one = all.emplace_back(Kept{first().place, std::nullopt});
+    if (one.place.slot >= overtaken_before_) one.description = DescribeFirst(client);
+    DropFirst();
   }
   Clear();
   return all;

@@ -15,7 +15,9 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <new>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "engine/route/operation.h"
@@ -31,10 +33,10 @@ class KeptRequests {
  public:
   // Where a request's reply waits in the ReplyQueue.
   struct Place {
-    uint64_t slot = 0;  // 0: it doesn't wait
+    uint64_t slot;
     // Of a reply that waits there for a gate: its end among those of the slot, and its point.
-    size_t end = 0;
-    LogPoint point = {};
+    size_t end;
+    LogPoint point;
   };
   // What an operation needs of a command besides its arguments.
   struct Setting {
@@ -46,7 +48,22 @@ class KeptRequests {
   using Describer = absl::AnyInvocable<Operation::Description(const Client&)>;
 
   // `once` may be null. REQUIRES: the slots don't fall.
-  void Keep(const Place& place, const Request& request, Setting setting, const Once* once);
+  void Keep(const Place& place, const Request& request, Setting setting, const Once* once) {
+    size_t size = request.args.size() * sizeof(uint32_t);
+    for (const std::string_view arg : request.args) size += arg.size();
+    Head* const head = Add(place, size + (once == nullptr ? 0 : sizeof(Once)));
+    head->command = request.command;
+    head->arguments = static_cast<uint32_t>(request.args.size());
+    head->db = request.db;
+    head->setting = setting;
+    head->has_once = once != nullptr;
+    char* to = reinterpret_cast<char*>(head + 1);
+    if (once != nullptr) to = Put(to, once, sizeof(Once));
+    for (const std::string_view arg : request.args) {
+      const auto length = static_cast<uint32_t>(arg.size());
+      to = Put(Put(to, &length, sizeof length), arg.data(), length);
+    }
+  }
   // `bytes`: what `describe` holds.
   void Keep(const Place& place, Describer describe, size_t bytes);
   // The requests in front of this slot can't run again, since a later one may have passed them.
@@ -70,28 +87,40 @@ class KeptRequests {
   // A record: this, a Once if it has one, and for each argument a u32 length and the bytes.
   struct Head {
     Place place;
-    size_t size = 0;                   // of the record
-    const Command* command = nullptr;  // null: the first of `described_` makes it
-    uint32_t arguments = 0;
-    uint32_t db = 0;
-    Setting setting = {};
-    bool has_once = false;
+    size_t size;             // of the record, with what aligns the next one
+    const Command* command;  // null: the first of `described_` makes it, and the rest isn't set
+    uint32_t arguments;
+    uint32_t db;
+    Setting setting;
+    bool has_once;
   };
   struct Described {
     Describer describe;
     size_t bytes = 0;
   };
 
-  // Adds a record with this head, and returns where the rest of it goes.
-  char* Add(const Head& head);
+  static char* Put(char* to, const void* from, size_t size) {
+    return std::copy_n(static_cast<const char*>(from), size, to);
+  }
+  // Adds a record with room for so many bytes behind its head.
+  Head* Add(const Place& place, size_t more) {
+    const size_t size = (sizeof(Head) + more + alignof(Head) - 1) & ~(alignof(Head) - 1);
+    if (capacity_ - end_ < size) Grow(size);
+    Head* const head = new (buffer_.get() + end_) Head;
+    head->place = place;
+    head->size = size;
+    end_ += size;
+    return head;
+  }
   void Grow(size_t more);
-  Head FirstHead() const;
-  Operation::Description DescribeFirst(const Client& client, const Head& head);
-  void DropFirst(const Head& head);
+  const Head& first() const { return *std::launder(reinterpret_cast<Head*>(&buffer_[begin_])); }
+  Operation::Description DescribeFirst(const Client& client);
+  void DropFirst();
   void Reset();
 
   std::unique_ptr<char[]> buffer_;
   size_t capacity_ = 0;
+  size_t last_capacity_ = 0;  // of a buffer that was freed; the next pipeline is likely as long
   size_t begin_ = 0;
   size_t end_ = 0;
   std::list<Described> described_;

@@ -133,15 +133,15 @@ bool ReplyQueue::TakeBack(uint64_t slot) {
   return true;
 }
 
-const ReplyQueue::Node* ReplyQueue::Find(uint64_t slot) const {
+ReplyQueue::Node* ReplyQueue::Find(uint64_t slot) {
   // Numbers are consecutive, so the place follows from the distance to the end.
   if (slot >= next_number_ || next_number_ - slot > nodes_.size() - head_) return nullptr;
   return &nodes_[nodes_.size() - (next_number_ - slot)];
 }
 
 ReplyQueue::Node* ReplyQueue::FindSlot(uint64_t slot) {
-  const Node* const node = Find(slot);
-  return node != nullptr && node->state == State::kSlot ? const_cast<Node*>(node) : nullptr;
+  Node* const node = Find(slot);
+  return node != nullptr && node->state == State::kSlot ? node : nullptr;
 }
 
 bool ReplyQueue::Fill(uint64_t slot, std::string_view bytes) {
@@ -155,15 +155,8 @@ bool ReplyQueue::Fill(uint64_t slot, std::string_view bytes) {
   return true;
 }
 
-KeptRequests::Place ReplyQueue::PlaceToKeep(uint64_t slot) const {
-  if (slot == 0) slot = last_slot();
-  const Node* const node = Find(slot);
-  if (node == nullptr || IsOpen(*node)) return {};
-  return {slot, node->bytes.size(), node->gate.point};
-}
-
 std::optional<ReplyQueue::Gated> ReplyQueue::Split(uint64_t slot, size_t replies) {
-  Node* const node = const_cast<Node*>(Find(slot));
+  Node* const node = Find(slot);
   if (node == nullptr || node->state != State::kGated || IsOpen(*node)) return std::nullopt;
   if (node->replies != replies) return std::nullopt;
   Gated gated{std::exchange(node->partition, nullptr), node->gate, node->is_write,

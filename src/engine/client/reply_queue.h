@@ -69,8 +69,10 @@ class ReplyQueue {
   const KeptRequests& kept() const { return kept_; }
   // The place of the last reply, which it may share with earlier ones.
   uint64_t last_slot() const { return next_number_ - 1; }
-  // Where the reply to keep a request for is; not set if it is ready. `slot`: 0 for the last one.
-  KeptRequests::Place PlaceToKeep(uint64_t slot) const;
+  // The same, for a request that is to be kept. REQUIRES: !empty().
+  KeptRequests::Place last_place() const {
+    return {last_slot(), nodes_.back().bytes.size(), nodes_.back().gate.point};
+  }
   bool IsUnfilled(uint64_t slot) { return FindSlot(slot) != nullptr; }
   // Replies that have waited here for one gate.
   struct Gated {
@@ -112,7 +114,7 @@ class ReplyQueue {
   };
 
   // Null when there is no such place (any more).
-  const Node* Find(uint64_t slot) const;
+  Node* Find(uint64_t slot);
   Node* FindSlot(uint64_t slot);
   bool FillPart(uint64_t slot, std::string_view bytes);
   Node* Last() { return empty() ? nullptr : &nodes_.back(); }

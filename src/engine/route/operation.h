@@ -403,9 +403,9 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   std::vector<Partition*> partitions_;
   std::vector<uint32_t> cores_;  // of `partitions_`, in rising order, each once
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
-  bool needs_one_node_ = false;    // a distributed attempt has found that
-  bool has_lost_lead_ = false;     // see MayBeSuperseded
-  bool has_unwatched_ = false;     // a local transaction has ended its watches
+  bool needs_one_node_ : 1 = false;  // a distributed attempt has found that
+  bool has_lost_lead_ : 1 = false;   // see MayBeSuperseded
+  bool has_unwatched_ = false;       // a local transaction has ended its watches
   bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `partitions_`
   bool is_end_undone_ = false;     // then: it was timed out by a leader that has stepped down since
   uint32_t timed_at_ = 0;          // then: the one that ends the wait

@@ -54,8 +54,8 @@ struct Routed {
 
   // ---- The router's.
   // An earlier request of its connection may run again. If this one is held, it leaves its lane.
-  bool is_set_back = false;
-  bool is_named = false;  // the attempt that it has sent last; see request/named_attempt.h
+  bool is_set_back : 1 = false;
+  bool is_named : 1 = false;  // the attempt that it has sent last; see request/named_attempt.h
   uint32_t attempt_home = 0;
   int64_t deadline_ms = 0;  // held no longer than that; the time that it is outstanding is added
   size_t bytes = 0;         // what it counts in the load of its lane

@@ -7,11 +7,6 @@
 #include "partition/partition.h"
 
 namespace holdfast::engine {
-namespace {
-
-uint64_t HashOfClient(uint64_t client) { return client * 0x9e3779b97f4a7c15; }
-
-}  // namespace
 
 // ---- While the partition leads
 
@@ -21,26 +16,11 @@ void FormerTerm::NoteMembers() {
   is_possible_ = !partition_->is_meta() && (members.voters.size() > 1 || !members.outgoing.empty());
 }
 
-void FormerTerm::Mark(uint64_t client, bool has_entry, Gate* gate) {
-  const uint64_t commit_index = partition_->commit_index();
-  const auto batch_bytes = static_cast<uint32_t>(batch_->end().bytes);
-  if (has_entry) {
-    const bool is_in_batch = batch_bytes > 0 && gate->index == partition_->proposed_index() + 1;
-    CHECK(is_in_batch);  // TEMP
-    if (is_in_batch) gate->point = {gate->index, batch_bytes};
-  } else {
-    // Replies leave in order, so this delays none.
-    gate->index = std::max(gate->index, touched_->Find(HashOfClient(client), commit_index));
-    // The batch of a suspended script may never be proposed.
-    const bool is_in_batch = batch_bytes > 0 && !partition_->runs().holds_batch();
-    gate->point = {partition_->replica()->last_index() + 1, is_in_batch ? batch_bytes : 1};
-  }
-  latest_.round = std::max(latest_.round, gate->round);
-  if (gate->index == 0 || (client == last_client_ && gate->index == last_index_)) return;
-  latest_.index = std::max(latest_.index, gate->index);
-  touched_->Touch(HashOfClient(client), gate->index, commit_index);
+void FormerTerm::NoteLastGate(uint64_t client, uint64_t index) {
+  latest_.index = std::max(latest_.index, index);
+  touched_->Touch(HashOfClient(client), index, partition_->commit_index());
   last_client_ = client;
-  last_index_ = gate->index;
+  last_index_ = index;
 }
 
 // ---- When it steps down

@@ -21,12 +21,12 @@
 // A part of its partition, on that one's thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
 
 #include "base/shared_bytes.h"
-#include "partition/open_batch.h"
 #include "partition/reply/gate.h"
 #include "partition/reply/touched_keys.h"
 #include "partition/stats.h"
@@ -39,17 +39,24 @@ class PartitionHost;
 
 class FormerTerm {
  public:
-  FormerTerm(Partition* partition, PartitionHost* host, const OpenBatch* batch,
-             TouchedKeys* touched)
-      : partition_(partition), host_(host), batch_(batch), touched_(touched) {}
+  FormerTerm(Partition* partition, PartitionHost* host, TouchedKeys* touched)
+      : partition_(partition), host_(host), touched_(touched) {}
 
   // ---- While the partition leads.
   // Whether another node could take its place. NoteMembers finds that out.
   bool is_possible() const { return is_possible_; }
   void NoteMembers();
   // Gives its point to the gate of a request that has just run, and has the gate wait for the
-  // client's earlier ones. `has_entry`: the request has effects in the open batch.
-  void Mark(uint64_t client, bool has_entry, Gate* gate);
+  // client's earlier ones. Replies leave in order, so that delays none.
+  void Mark(uint64_t client, LogPoint point, uint64_t commit_index, Gate* gate) {
+    gate->point = point;
+    if (gate->index != point.index) {
+      gate->index = std::max(gate->index, touched_->Find(HashOfClient(client), commit_index));
+    }
+    if (gate->round != 0) latest_.round = gate->round;
+    const bool is_noted = client == last_client_ && gate->index == last_index_;
+    if (gate->index != 0 && !is_noted) NoteLastGate(client, gate->index);
+  }
 
   // ---- When it steps down.
   // `term`: in which it has led.
@@ -76,16 +83,17 @@ class FormerTerm {
   void Tick(int64_t now_ms);
 
  private:
+  static uint64_t HashOfClient(uint64_t client) { return client * 0x9e3779b97f4a7c15; }
+  void NoteLastGate(uint64_t client, uint64_t index);
   void Count(const GateWaiter& waiter, LostWrite what);
 
   Partition* const partition_;
   PartitionHost* const host_;
-  const OpenBatch* const batch_;
   TouchedKeys* const touched_;  // has the clients' last gates beside the keys'
 
   bool is_possible_ = false;
   Gate latest_;  // opens with the last of the gates that have points
-  // What Mark has last put into `touched_`.
+  // What was last put into `touched_`.
   uint64_t last_client_ = 0;
   uint64_t last_index_ = 0;
 

@@ -116,9 +116,7 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     result->gate.index = stored || partition_->memory_end() <= partition_->commit_index()
                              ? 0
                              : partition_->memory_end();
-    if (partition_->former_term().is_possible() && caller.client != 0) {
-      partition_->former_term().Mark(caller.client, /*has_entry=*/false, &result->gate);
-    }
+    partition_->MarkPoint(caller.client, &result->gate);
     result->partition = partition_;
     result->is_write = true;
     return true;
