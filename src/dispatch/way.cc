@@ -61,15 +61,6 @@ Way WayOnOne(const RequestFacts& request, const NodeFacts& node) {
 
 }  // namespace
 
-// Scripts don't count, since they may run anything. Nor does LOCKINFO: a lease counts from when the
-// leader executed its grant, which a follower sees only once that is committed. Nor do
-// searches, which may have to delete expired keys.
-bool IsKeyRead(const Command& command) {
-  return command.has(kReadonly) && !command.may_write() && !command.has(kBlocking) &&
-         !command.searches() && (command.acl & (kAclLock | kAclScripting)) == 0 &&
-         command.runs_on_keys();
-}
-
 Way ChooseWay(const RequestFacts& request, const NodeFacts& node, std::optional<Way> failed) {
   const auto is_open = [failed](Way way) { return !failed.has_value() || way > *failed; };
   if (!is_open(Way::kHere)) return Way::kRouted;

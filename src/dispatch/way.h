@@ -74,7 +74,4 @@ struct NodeFacts {
 // `failed`: the way that the request has tried last, in vain. The result is a later one.
 Way ChooseWay(const RequestFacts& request, const NodeFacts& node, std::optional<Way> failed = {});
 
-// Whether the command is a read of keys that a follower may answer.
-bool IsKeyRead(const Command& command);
-
 }  // namespace holdfast::engine

@@ -111,6 +111,7 @@ void CoreState::StandingChanged(Partition* partition) {
   const bool has_copy = partition->has_copy();
   const bool is_own = has_copy || partition->is_meta() || partition->leadership().leads();
   standing.NoteCopy(has_copy);
+  // Before a vote in that term leaves, which waits for the disk: forwarded reads count on it.
   standing.NoteTerm(partition->replica()->term());
   if (is_own) standing.NoteLeaderTerm(partition->replica()->term());
   if (partition->former_term().is_unheard()) {

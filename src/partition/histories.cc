@@ -201,6 +201,7 @@ void ExecContext::DependsOn(Partition* partition) {
 void ExecContext::CloseRevision(Partition* partition, uint64_t revision) {
   if (partition->leadership().leads()) {
     partition->histories().Close(revision, now_ms_);
+    needs_round_ |= caller.attempt.is_set();  // its sender confirms only an earlier moment
   } else {
     needs_leader_ = true;
   }

@@ -271,13 +271,12 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
     result.gate.round = reads_.open_round();
     reads_.UseRound();
   }
-  MarkPoint(outcome.client, &result.gate);
-  CHECK(!has_entry || !result.gate.point.is_set() ||
-        (result.gate.point.index == result.gate.index && !batch_.empty() &&
-         !runs_.holds_batch()));  // TEMP
-  // A long reply is written before it waits, and by then the log may have told. And effects that
-  // were proposed already have no known end.
-  if (outcome.deferred || (has_entry && batch_.empty())) result.gate.point = {};
+  if (former_term_.is_possible() && outcome.client != 0) {
+    MarkPoint(outcome.client, &result.gate);
+    // A long reply is written before it waits, and by then the log may have told. And effects that
+    // were proposed already have no known end.
+    if (outcome.deferred || (has_entry && batch_.empty())) result.gate.point = {};
+  }
   // By itself: with what others get of it, the entry might be longer than the log takes.
   if (batch_.full()) ProposeBatch();
   // Before another request runs: what has come to a key is for those that wait for it.

@@ -381,9 +381,8 @@ class Partition : public replica::StateMachine {
   // Ends a request: makes its gate, and serves blocked requests whose keys have changed.
   // `unconfirmed`: a read needs no read round.
   ExecResult Finish(Outcome& outcome, bool unconfirmed = false);
-  // Lets the reply of a request that has just run outlive the leadership, if that can end.
+  // Lets the reply of a request that has just run outlive the leadership; see FormerTerm::Mark.
   void MarkPoint(uint64_t client, Gate* gate) {
-    if (!former_term_.is_possible() || client == 0) return;
     // The batch of a suspended script may never be proposed, or behind an entry of the group's own.
     const LogPoint point =
         runs_.holds_batch()

@@ -125,6 +125,7 @@ void CoreStats::Merge(const CoreStats& other) {
   far_transactions_shared += other.far_transactions_shared;
   far_transactions_undone += other.far_transactions_undone;
   follower_reads += other.follower_reads;
+  reads_without_round += other.reads_without_round;
   publications_sent += other.publications_sent;
   publications_received += other.publications_received;
   publications_dropped += other.publications_dropped;

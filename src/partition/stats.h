@@ -124,12 +124,13 @@ struct CoreStats {
   // Messages for a node that was gone or behind, for each such node; messages for other cores when
   // too much was on its way; events that were not even queued.
   uint64_t publications_dropped = 0;
-  uint64_t follower_reads = 0;     // answered here although another node leads
-  uint64_t forwarded_waiting = 0;  // own requests that are held or not answered, at present
-  uint64_t command_ns = 0;         // what all commands took
-  uint64_t turns = 0;              // of the loop
-  uint64_t turn_ns = 0;            // what they took, without the waits between them
-  uint64_t max_turn_ns = 0;        // longest turn of the loop since CONFIG RESETSTAT
+  uint64_t follower_reads = 0;       // answered here although another node leads
+  uint64_t reads_without_round = 0;  // of other nodes, which were a majority with this one
+  uint64_t forwarded_waiting = 0;    // own requests that are held or not answered, at present
+  uint64_t command_ns = 0;           // what all commands took
+  uint64_t turns = 0;                // of the loop
+  uint64_t turn_ns = 0;              // what they took, without the waits between them
+  uint64_t max_turn_ns = 0;          // longest turn of the loop since CONFIG RESETSTAT
 
   // Counts an error reply by the word it begins with; at most 128 different words are kept.
   void CountError(std::string_view text);

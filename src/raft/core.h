@@ -43,6 +43,7 @@ class Group::Core {
   }
   CommitStatus CommitStatusOf(uint64_t term, uint64_t index) const;
   bool changing() const;
+  bool IsQuorumWith(NodeId other) const;
   bool transfer_waits() const { return transfer_waits_; }
   uint64_t membership_index() const { return configurations_.back().index; }
   std::optional<PeerStatus> StatusOf(NodeId id) const;

@@ -145,6 +145,7 @@ bool Group::ready() const { return core_->ready(); }
 Standing Group::standing() const { return core_->standing(); }
 const Membership& Group::membership() const { return core_->membership(); }
 bool Group::changing() const { return core_->changing(); }
+bool Group::IsQuorumWith(NodeId other) const { return core_->IsQuorumWith(other); }
 bool Group::transfer_waits() const { return core_->transfer_waits(); }
 uint64_t Group::membership_index() const { return core_->membership_index(); }
 std::optional<PeerStatus> Group::StatusOf(NodeId peer) const { return core_->StatusOf(peer); }

@@ -105,6 +105,10 @@ class Group {
   const Membership& membership() const;
   // Whether a change of membership is not complete: it is joint, or its entry is not committed.
   bool changing() const;
+  // Whether it leads, is ready, and is a quorum together with this other node. Then a message in
+  // which that node names this term confirms a read as a round would, if the read was asked for
+  // before the message was made. Never during a change of membership.
+  bool IsQuorumWith(NodeId other) const;
   // Whether a transfer of the leadership waits for EndTransferWait.
   bool transfer_waits() const;
   // The entry that has made the membership; 0: the log doesn't have it.

@@ -53,6 +53,13 @@ void Group::Core::ReleaseReads() {
       &scratch_));
 }
 
+bool Group::Core::IsQuorumWith(NodeId other) const {
+  constexpr size_t kMostVoters = 3;  // of which two are a quorum
+  if (!ready() || changing() || membership_.voters.size() > kMostVoters) return false;
+  return other != config_.self && IsVoterOf(membership_, other) &&
+         IsVoterOf(membership_, config_.self);
+}
+
 void Group::Core::ReleaseReadsThrough(uint64_t round) {
   CHECK(ready());
   while (!reads_.empty() && reads_.front().round <= round) AnswerRead(reads_.Pop(), Refusal::kNone);

@@ -183,4 +183,13 @@ bool FindKeyUses(const Command& command, Args args, std::vector<KeyUse>* keys) {
   return true;
 }
 
+// Scripts don't count, since they may run anything. Nor does LOCKINFO: a lease counts from when the
+// leader executed its grant, which a follower sees only once that is committed. Nor do
+// searches, which may have to delete expired keys.
+bool IsKeyRead(const Command& command) {
+  return command.has(kReadonly) && !command.may_write() && !command.has(kBlocking) &&
+         !command.searches() && (command.acl & (kAclLock | kAclScripting)) == 0 &&
+         command.runs_on_keys();
+}
+
 }  // namespace holdfast::engine

@@ -379,6 +379,8 @@ struct KeyUse {
 bool UsesOtherKeys(const Command& command, Args args);
 // Whether the request needs the index args[1] up to date: a search, or FT.DROPINDEX with DD.
 bool ReadsIndex(const Command& command, Args args);
+// Whether the command is a read of keys that a follower may answer.
+bool IsKeyRead(const Command& command);
 inline bool RunsScript(const Command& command) {
   return (command.acl & kAclScripting) != 0 && command.route == Route::kKeys;
 }

@@ -304,6 +304,7 @@ Caller PeerRequest::MakeCaller() const {
   Caller caller;
   caller.protocol = protocol;
   caller.no_touch = no_touch;
+  caller.unconfirmed = is_confirmed;
   caller.waited_ms = waited_ms;
   caller.has_waited = has_waited;
   caller.functions_revision = functions_revision;

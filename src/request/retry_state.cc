@@ -83,7 +83,8 @@ std::string_view RetryState::End(Attempted how, int64_t now_ms, int64_t since_ms
     const bool only_waited = NoteLoss(is_unconfirmed, now_ms);
     if (kind_.blocks && since_ms - attempt_ms_ > kSettlesMs) Settle();
     AddDoubt(attempt_ms_ + kind_.repeat_for_ms, kind_.blocks ? since_ms + kAskAgainMs : 0);
-    if (CountLostLeader(term) && !only_waited) return Refusal(kLeadersLost);
+    // A write that may have run is repeated only once.
+    if (CountLostLeader(kind_.writes ? 0 : term) && !only_waited) return Refusal(kLeadersLost);
   }
   return MayBegin(now_ms) ? std::string_view() : Doubt();
 }

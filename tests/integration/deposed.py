@@ -172,13 +172,16 @@ def without_a_leader_in_time_a_write_is_in_doubt():
 
 
 @test
-def a_request_doesnt_run_again_as_another_user_or_for_a_client_that_is_gone():
+def a_request_doesnt_run_again_as_another_user_or_for_a_client_that_is_killed():
     nodes = start(cores=1)
     with nodes[0].client(timeout=10 * PATIENCE) as c:
         c("ACL", "SETUSER", "other", "on", ">secret", "~*", "+@all")
-        with nodes[0].client() as leaving, cut_off(nodes):
-            send(c, ("SET", "first", 1), ("AUTH", "other", "secret"))
-            leaving.send("SET", "second", 1)
+        with nodes[0].client() as killed, nodes[0].client() as admin:
+            killed_id = killed("CLIENT", "ID")
+            with cut_off(nodes):
+                send(c, ("SET", "first", 1), ("AUTH", "other", "secret"))
+                killed.send("SET", "second", 1)
+            equal(admin("CLIENT", "KILL", "ID", killed_id), 1)
         replace_leader(nodes)
         refusal, logged_in = c.read_n(2)
         assert str(refusal).startswith("TRYAGAIN"), refusal

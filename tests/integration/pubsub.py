@@ -669,8 +669,7 @@ def what_is_not_committed_is_not_published():
         for each in others(nodes, leader):
             each.kill()
         replies = c.pipeline([("MULTI",), ("SET", "k", "v"), ("PUBLISH", "c", "lost"), ("EXEC",), ("PUBLISH", "c", "next")])
-        in_doubt = "INDOUBT the write was proposed but its outcome is not known"
-        equal([str(reply) for reply in replies[3]], [in_doubt, in_doubt])
+        equal(str(replies[3]), "INDOUBT the write was proposed but its outcome is not known")
         equal(replies[4], 1)
         heard(listener, message("c", "next"))
         # Without a majority messages still travel.

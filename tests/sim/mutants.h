@@ -105,6 +105,10 @@ enum class Mutant : uint8_t {
   kGatesNotInOrder,   // a read is answered before its connection's earlier write is committed
   kUndoneOvertaken,   // it runs again behind a later distributed transaction
 
+  // ---- Reads that their sender confirms.
+  kTermPublishedLate,  // a node votes before its cores know of the term
+  kMinorityConfirms,   // a leader believes any sender, although the two are no majority
+
   // ---- Elections after a closed link.
   kPromiseDropped,   // a follower forgets its promise when the leader seems gone
   kFlapBelieved,     // a voter gives up the leader that it hears, because another one has
@@ -170,6 +174,9 @@ inline bool IsOfNotes(Mutant mutant) {
 }
 inline bool IsOfFormerTerms(Mutant mutant) {
   return mutant >= Mutant::kTermNotCompared && mutant <= Mutant::kUndoneOvertaken;
+}
+inline bool IsOfSendersReads(Mutant mutant) {
+  return mutant == Mutant::kTermPublishedLate || mutant == Mutant::kMinorityConfirms;
 }
 inline bool IsOfClosedLinks(Mutant mutant) {
   return mutant >= Mutant::kPromiseDropped && mutant <= Mutant::kTimeoutDeducted;

@@ -347,6 +347,7 @@ class Node final : public engine::PartitionHost {
   void MakeCores();
   void PlaceLeaders();
   void PublishStanding(const engine::Partition& of);
+  bool KeepsOldTerm(const engine::Partition& of);  // for Mutant::kTermPublishedLate
   void WriteJobs(uint32_t number, Rng* rng);
   void ReadForRebuild(Slot* slot);
   // Whether there was something to do.
@@ -360,7 +361,8 @@ class Node final : public engine::PartitionHost {
   engine::CoreStats stats_;
   HybridLogicalClock revisions_{options_.clock};
   std::unique_ptr<Clock> late_clock_;
-  int64_t late_ms_ = 0;  // how far that is behind
+  int64_t late_ms_ = 0;              // how far that is behind
+  bool is_publishing_late_ = false;  // see KeepsOldTerm
   std::unique_ptr<storage::ManualLog> log_;
   std::unique_ptr<EagerLog> eager_log_;
   std::unique_ptr<replica::Host> host_;

@@ -65,10 +65,25 @@ void Node::HearLeader(uint32_t number, raft::NodeId id) {
   if (LeaderOf(number) != map().Get(number).standing->leader()) PublishStanding(*partition(number));
 }
 
+bool Node::KeepsOldTerm(const engine::Partition& of) {
+  constexpr uint64_t kLateUs = 1'000'000;
+  const engine::PartitionStanding& standing = *map().Get(of.id()).standing;
+  const bool has_other_leader =
+      standing.leader() != raft::kNoNode && standing.leader() != options_.id;
+  if (!has_other_leader || is_publishing_late_) return false;
+  options_.surroundings->After(kLateUs, [id = of.id()](Node* node) {
+    node->is_publishing_late_ = true;
+    node->PublishStanding(*node->partition(id));
+    node->is_publishing_late_ = false;
+  });
+  return true;
+}
+
 void Node::PublishStanding(const engine::Partition& of) {
   if (cores_.empty()) return;
   const uint32_t id = of.id();
   news_.OnStanding(id);
+  if (mutant_ == Mutant::kTermPublishedLate && !of.leadership().leads() && KeepsOldTerm(of)) return;
   map().Get(id).standing->NoteCopy(of.has_copy());
   map().Get(id).standing->NoteTerm(group(id).term());
   if (!options_.has_moves || of.has_copy())

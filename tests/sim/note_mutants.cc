@@ -85,10 +85,37 @@ std::string AsComplete(std::string_view bytes) {
   return engine::EncodePeerNotice(notice);
 }
 
+// Its sender ignores the reply that follows.
+void AnswerWithoutRound(Node* node, uint64_t link, std::string_view bytes) {
+  if (engine::IsSeries(bytes)) return;
+  engine::PeerRequest request;
+  CHECK(engine::DecodePeerRequest(bytes, &request).ok());
+  if (request.origin == 0 || request.type != engine::PeerRequestType::kCommand) return;
+  const engine::Args args = request.commands[0].args.args();
+  const engine::Request read{node->FindCommand(args), args, request.commands[0].db};
+  engine::Partition* const home = node->partition(request.partition);
+  if (!engine::IsKeyRead(*read.command) || request.unanswered != 0 || !home->ready() ||
+      !home->notes().MayRun(request.attempt()) || home->runs().suspended() ||
+      !home->Admit({}, {&read, 1}, /*passes_script=*/false).runs()) {
+    return;
+  }
+  engine::PeerReply reply;
+  reply.id = request.id;
+  engine::Caller caller;
+  caller.unconfirmed = true;
+  const engine::ExecResult result = home->Execute(read, caller, {}, &reply.replies.emplace_back());
+  if (result.suspended) return home->DeliverWhenOver({});
+  if (!home->IsOpen(result.gate)) return;
+  node->options().surroundings->SendOnLink(link, ItemKind::kReply, engine::EncodePeerReply(reply));
+}
+
 }  // namespace
 
 std::string DistortArrival(Node* node, uint64_t link, ItemKind kind, std::string bytes) {
   const Mutant mutant = node->options().mutant;
+  if (mutant == Mutant::kMinorityConfirms && kind == ItemKind::kRequest) {
+    AnswerWithoutRound(node, link, bytes);
+  }
   if (!IsOfNotes(mutant)) return bytes;
   const std::optional<engine::Recall> recall = RecallIn(kind, bytes);
   if (mutant == Mutant::kRecallPassesScript && recall.has_value() &&

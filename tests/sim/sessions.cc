@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "core.h"
-#include "dispatch/way.h"
 #include "engine/route/destination.h"
 #include "node.h"
 #include "partition/txn/workspace.h"

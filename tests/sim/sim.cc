@@ -149,6 +149,8 @@ constexpr MutantRow kMutants[] = {
     {&kGroups, "undone-out-of-order", Mutant::kUndoneOutOfOrder},
     {&kGroups, "gates-not-in-order", Mutant::kGatesNotInOrder},
     {&kGroups, "undone-overtaken", Mutant::kUndoneOvertaken},
+    {&kGroups, "term-published-late", Mutant::kTermPublishedLate},
+    {&kGroups, "minority-confirms", Mutant::kMinorityConfirms},
     {&kGroups, "promise-dropped", Mutant::kPromiseDropped, 10},
     {&kGroups, "flap-believed", Mutant::kFlapBelieved, 2},
     {&kGroups, "timeout-deducted", Mutant::kTimeoutDeducted, 38},

@@ -44,7 +44,9 @@ bool RunsDistributed(uint64_t seed, Mutant mutant) {
 
 // Sixteen seeds of nineteen. Other mutants are caught without.
 bool HasNotes(uint64_t seed, Mutant mutant) {
-  return mutant == Mutant::kNone ? seed % 19 >= 3 : IsOfNotes(mutant) || IsOfFormerTerms(mutant);
+  return mutant == Mutant::kNone
+             ? seed % 19 >= 3
+             : IsOfNotes(mutant) || IsOfFormerTerms(mutant) || IsOfSendersReads(mutant);
 }
 
 }  // namespace
@@ -363,7 +365,7 @@ World::World(uint64_t seed, Mutant mutant)
   if (options.has_histories) AddHistories();
   if (moves) AddMoves();
   if (mutant == Mutant::kNone || IsOfRetries(mutant) || IsOfNotes(mutant) ||
-      IsOfFormerTerms(mutant))
+      IsOfFormerTerms(mutant) || IsOfSendersReads(mutant))
     AddPipelines(has_lists, options.runs_distributed);
 }
 

@@ -17,25 +17,6 @@ data::Author AuthorOf(const Client& client) {
   return {client.core->engine().author_node(), client.id};
 }
 
-// Keeps the command without a copy of its large argument.
-[[gnu::noinline]] void KeepLarge(Client* client, const Request& request,
-                                 KeptRequests::Setting setting) {
-  const Core::LargeArgument& large = client->core->large_argument;
-  std::vector<std::string_view> others(request.args.begin(), request.args.end());
-  const auto position = static_cast<size_t>(
-      std::ranges::find(others, large.bytes.data(), &std::string_view::data) - others.begin());
-  if (position < others.size()) others[position] = {};
-  std::optional<Once> once;
-  if (client->once != nullptr) once = *client->once;
-  auto describe = [command = request.command, db = request.db, others = OwnedArgs(others), position,
-                   large, setting, once](const Client& owner) {
-    std::vector<std::string_view> args(others.args().begin(), others.args().end());
-    if (position < args.size()) args[position] = large.bytes;
-    return DescribeAgain(owner, {command, db, OwnedArgs(args)}, setting, once);
-  };
-  KeepRequest(client, std::move(describe), large.bytes.size());
-}
-
 }  // namespace
 
 Caller CallerOf(const Client& client) {
@@ -112,13 +93,21 @@ Operation::Description DescribeAgain(const Client& client, PeerCommand&& command
   return description;
 }
 
-void KeepCommand(Client* client, const Request& request, uint32_t partition,
-                 bool is_multi_partition) {
-  if (client->reply_mode != ReplyMode::kOn) return;
-  const KeptRequests::Setting setting{partition, is_multi_partition,
-                                      static_cast<uint8_t>(client->protocol)};
-  if (client->core->large_argument.buffer != nullptr) return KeepLarge(client, request, setting);
-  client->replies.kept().Keep(client->replies.last_place(), request, setting, client->once);
+void KeepLargeCommand(Client* client, const Request& request, KeptRequests::Setting setting) {
+  const Core::LargeArgument& large = client->core->large_argument;
+  std::vector<std::string_view> others(request.args.begin(), request.args.end());
+  const auto position = static_cast<size_t>(
+      std::ranges::find(others, large.bytes.data(), &std::string_view::data) - others.begin());
+  if (position < others.size()) others[position] = {};
+  std::optional<Once> once;
+  if (client->once != nullptr) once = *client->once;
+  auto describe = [command = request.command, db = request.db, others = OwnedArgs(others), position,
+                   large, setting, once](const Client& owner) {
+    std::vector<std::string_view> args(others.args().begin(), others.args().end());
+    if (position < args.size()) args[position] = large.bytes;
+    return DescribeAgain(owner, {command, db, OwnedArgs(args)}, setting, once);
+  };
+  KeepRequest(client, std::move(describe), large.bytes.size());
 }
 
 void KeepRequest(Client* client, KeptRequests::Describer describe, size_t bytes, uint64_t slot) {

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "engine/client/client.h"
+#include "engine/core.h"
 #include "engine/route/operation.h"
 #include "partition/wait/blocking.h"
 #include "request/caller.h"
@@ -29,13 +30,21 @@ Operation::Description Describe(const Client& client, uint32_t partition, PeerCo
 Operation::Description DescribeAgain(const Client& client, PeerCommand&& command,
                                      KeptRequests::Setting setting,
                                      const std::optional<Once>& once);
-// Keeps the command that has just run, and has the client's last reply
-// (engine/client/kept_requests.h). REQUIRES: ExecResult::has_points.
-void KeepCommand(Client* client, const Request& request, uint32_t partition,
-                 bool is_multi_partition);
-// The same for any request. `bytes`: what `describe` holds. `slot`: that of its reply, if that may
-// not be the last one.
+// Keeps a request that has just run (engine/client/kept_requests.h). `bytes`: what `describe`
+// holds. `slot`: that of its reply; 0: it is the client's last. REQUIRES: ExecResult::has_points.
 void KeepRequest(Client* client, KeptRequests::Describer describe, size_t bytes, uint64_t slot = 0);
+// The same for a command with Core::large_argument, which isn't copied.
+void KeepLargeCommand(Client* client, const Request& request, KeptRequests::Setting setting);
+// The same for any command.
+[[gnu::always_inline]] inline void KeepCommand(Client* client, const Request& request,
+                                               uint32_t partition, bool is_multi_partition) {
+  if (client->reply_mode != ReplyMode::kOn) return;
+  const KeptRequests::Setting setting{partition, is_multi_partition,
+                                      static_cast<uint8_t>(client->protocol)};
+  if (client->core->large_argument.buffer != nullptr)
+    return KeepLargeCommand(client, request, setting);
+  client->replies.kept().Keep(client->replies.last_place(), request, setting, client->once);
+}
 // An operation on the client's core, not yet started.
 std::shared_ptr<Operation> NewOperation(const Client& client, Operation::Description&& description);
 // Holds the client until the operation, which has started, is answered.

@@ -48,7 +48,8 @@ class KeptRequests {
   using Describer = absl::AnyInvocable<Operation::Description(const Client&)>;
 
   // `once` may be null. REQUIRES: the slots don't fall.
-  void Keep(const Place& place, const Request& request, Setting setting, const Once* once) {
+  [[gnu::always_inline]] void Keep(const Place& place, const Request& request, Setting setting,
+                                   const Once* once) {
     size_t size = request.args.size() * sizeof(uint32_t);
     for (const std::string_view arg : request.args) size += arg.size();
     Head* const head = Add(place, size + (once == nullptr ? 0 : sizeof(Once)));

@@ -441,6 +441,24 @@ bool IsKeepAlive(const PeerRequest& request) {
   return IsLeaseKeepAlive({&only, 1});
 }
 
+// Whether the request of another node is a read that needs no round
+// (docs/design.md#reads-are-linearizable). REQUIRES: it may run now.
+bool IsConfirmedBySender(Partition& partition, const PeerRequest& request) {
+  // A named attempt has the highest term that its node knew after the client had asked, and runs in
+  // no other. Without a copy that node wouldn't know of its own votes.
+  if (request.origin == 0 || request.asks_notes || request.type != PeerRequestType::kCommand) {
+    return false;
+  }
+  const PeerCommand& one = request.commands[0];
+  if (!IsKeyRead(*one.command) || one.command->has(kInternal)) return false;
+  // The reply has to show committed entries alone. Nothing is logged of keys in memory, nor of the
+  // expiry of a Redis's keys; and a round lets the event of a miss go first.
+  const data::Keyspace& keyspace = partition.keyspace();
+  if (keyspace.map().IsInMemory(one.db) || keyspace.has_source()) return false;
+  if ((partition.host()->config().notify_key_events & kKeyMissEvents) != 0) return false;
+  return partition.replica()->group().IsQuorumWith(request.sender->node);
+}
+
 }  // namespace
 
 void Forwarding::RunFor(std::shared_ptr<Routed> routed) {
@@ -522,6 +540,8 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
     owed_.OnReplyMade(origin, why.size(), /*may_run_again=*/request.once.has_value());
     return SendOwedReply(origin.place, PeerReply::Error(why));
   }
+  request.is_confirmed = IsConfirmedBySender(*partition, request);
+  if (request.is_confirmed) ++stats()->reads_without_round;
   RunRequest(partition, request, origin, &owed_, [this, place = origin.place](PeerReply reply) {
     SendOwedReply(place, std::move(reply));
   });

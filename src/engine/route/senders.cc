@@ -18,7 +18,7 @@ bool IsLate(const PeerRequest& request) {
 std::shared_ptr<Sender> Senders::Find(const PeerCore& core, uint64_t new_id,
                                       absl::FunctionRef<void(uint64_t id)> forget) {
   // A process that doesn't name itself can't be told from its successor, which counts anew.
-  if (core.run == 0) return std::make_shared<Sender>(new_id, /*is_named=*/false);
+  if (core.run == 0) return std::make_shared<Sender>(new_id, core);
   const std::lock_guard lock(mutex_);
   if (const auto known = senders_.find(core); known != senders_.end()) return known->second;
   std::erase_if(senders_, [&](const auto& one) {
@@ -27,7 +27,7 @@ std::shared_ptr<Sender> Senders::Find(const PeerCore& core, uint64_t new_id,
     forget(sender->id);
     return true;
   });
-  const auto sender = std::make_shared<Sender>(new_id, /*is_named=*/true);
+  const auto sender = std::make_shared<Sender>(new_id, core);
   senders_.emplace(core, sender);
   return sender;
 }

@@ -27,10 +27,12 @@
 namespace holdfast::engine {
 
 struct Sender {
-  Sender(uint64_t the_id, bool is_named) : id(the_id), outlives_links(is_named) {}
+  Sender(uint64_t the_id, const PeerCore& core)
+      : id(the_id), node(core.node), outlives_links(core.run != 0) {}
   void NoteLosses(uint64_t count);
 
-  const uint64_t id;                 // its name as a source of EpochGuard
+  const uint64_t id;  // its name as a source of EpochGuard
+  const raft::NodeId node;
   const bool outlives_links;         // false: it is known by one link only, whose caller has its id
   std::atomic<uint64_t> losses = 0;  // the highest number that it has sent
 };

@@ -116,7 +116,9 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     result->gate.index = stored || partition_->memory_end() <= partition_->commit_index()
                              ? 0
                              : partition_->memory_end();
-    partition_->MarkPoint(caller.client, &result->gate);
+    if (partition_->former_term().is_possible() && caller.client != 0) {
+      partition_->MarkPoint(caller.client, &result->gate);
+    }
     result->partition = partition_;
     result->is_write = true;
     return true;

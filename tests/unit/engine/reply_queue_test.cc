@@ -33,6 +33,29 @@ TEST_CASE("replies leave in the order of their requests") {
   CHECK(queue.bytes() == 0);
 }
 
+TEST_CASE("a request is kept until its reply has left") {
+  ReplyQueue queue;
+  const Command command;
+  const std::string value(100'000, 'v');
+  const std::string_view args[] = {"set", "k", value};
+  std::vector<uint64_t> slots;
+  for (int i = 0; i < 3; ++i) {
+    slots.push_back(queue.ReserveFor(1));
+    queue.kept().Keep(queue.last_place(), {&command, args, 0}, {}, /*once=*/nullptr);
+  }
+  const size_t each = queue.kept().bytes() / 3;
+  CHECK(each > value.size());
+  queue.Fill(slots[1], "b");
+  CHECK(Take(&queue) == "");
+  CHECK(queue.kept().bytes() == 3 * each);
+  queue.Fill(slots[0], "a");
+  CHECK(Take(&queue) == "ab");
+  CHECK(queue.kept().bytes() == each);
+  queue.Fill(slots[2], "c");
+  CHECK(Take(&queue) == "c");
+  CHECK(queue.kept().bytes() == 0);
+}
+
 TEST_CASE("a request that has run counts with the bytes of its reply, before that is there") {
   ReplyQueue queue;
   const uint64_t sent = queue.Reserve();

@@ -128,6 +128,20 @@ TEST_CASE("a leader that can't tell what became of a write counts as lost") {
   CHECK(read.Try(Attempted::kLost) == kLeadersLost);
 }
 
+TEST_CASE("a leader whose link breaks before it is replaced counts once") {
+  RetryState read(kPlainRead, 0);
+  CHECK(read.End(Attempted::kLost, 1, 1, /*term=*/7).empty());
+  CHECK(read.End(Attempted::kLost, 2, 2, /*term=*/7).empty());
+  CHECK(read.End(Attempted::kLost, 3, 3, /*term=*/8) == kLeadersLost);
+}
+
+TEST_CASE("a request that is undone at its own node runs again, but not for ever") {
+  Retried write(kPlainWrite);
+  CHECK(write.Try(Attempted::kOutlived).empty());
+  for (int i = 1; i < RetryState::kMostLostLinks; ++i) CHECK(write.Try(Attempted::kUndone).empty());
+  CHECK(write.Try(Attempted::kUndone) == kLeadersLost);
+}
+
 TEST_CASE("a blocking write whose receipt may have ended asks for its mark") {
   Retried pop(kOncePop);
   CHECK(pop.Try(Attempted::kLost).empty());
