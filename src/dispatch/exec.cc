@@ -299,7 +299,8 @@ Operation::Description DescribeExec(const Client& client,
   // Session commands run when the operation is answered, and the client has to wait for them.
   description.is_pipelined &= !HasSessionCommands(transaction->queued);
   PeerRequest& request = description.request;
-  if (once != nullptr) request.once = *once;
+  // The client's own may be that of a later request by now.
+  request.once = once == nullptr ? std::nullopt : std::optional(*once);
   request.commands.reserve(transaction->queued.size());
   for (QueuedCommand& queued : transaction->queued) {
     if (!transaction->RunsOnPartition(queued)) continue;
@@ -363,6 +364,7 @@ Repetition RepetitionOf(const std::shared_ptr<TransactionRequest>& transaction,
                                                       kept.type, kept.once ? &*kept.once : nullptr);
     description.request.commands = std::vector(kept.commands);
     description.request.watched = kept.watched;
+    description.has_unwatched = true;
     return description;
   };
   return {std::move(describe), operation.request.MemoryBytes()};
@@ -472,7 +474,8 @@ bool RunExecAtOnce(Client* client, Way way, uint32_t id,
     HoldFor(client, operation.get());
   } else if (!result.refusal.empty()) {
     ReplyRefused(client, result.refusal);
-  } else if (locks_core || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
+  } else if (locks_core || IsKeptMuted(*client, result) ||
+             (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
     AnswerMultiPartitionExec(client, transaction, result, std::move(replies),
                              RepetitionOf(transaction, id, once, result));
     WaitForAnnouncement(client, partition, result);

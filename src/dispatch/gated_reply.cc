@@ -5,6 +5,7 @@
 
 #include "dispatch/dispatcher.h"
 #include "dispatch/gather.h"
+#include "engine/client/client_request.h"
 #include "engine/core.h"
 #include "request/errors.h"
 
@@ -27,12 +28,13 @@ void FillWhenFinal(Client* client, uint64_t slot, const std::vector<PartitionGat
 
 void AnswerMultiPartition(Client* client, const ExecResult& result, std::string bytes) {
   const std::vector<PartitionGate> waits = GatesOf(client->core->forwarding(), result);
-  if (waits.empty()) {
+  const bool may_be_queued = !IsKeptMuted(*client, result);
+  if (may_be_queued && waits.empty()) {
     client->replies.Begin(nullptr)->append(bytes);
     FinishReply(client);
     return;
   }
-  if (waits.size() == 1 && waits[0].partition->host() == client->core) {
+  if (may_be_queued && waits.size() == 1 && waits[0].partition->host() == client->core) {
     ExecResult own;
     own.gate = waits[0].gate;
     own.is_write = result.is_write;

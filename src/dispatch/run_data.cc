@@ -63,7 +63,7 @@ void KeepMultiPartitionCommand(Client* client, const Operation& operation) {
   auto describe = [ended = operation.shared_from_this()](const Client& owner) {
     const PeerRequest& kept = ended->request;
     return DescribeAgain(owner, PeerCommand(kept.commands[0]),
-                         {kept.partition, true, static_cast<uint8_t>(kept.protocol)}, kept.once);
+                         {kept.partition, /*is_multi_partition=*/true}, kept.once);
   };
   KeepRequest(client, std::move(describe), request.MemoryBytes(), operation.reply_slot());
 }

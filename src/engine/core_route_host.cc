@@ -125,6 +125,13 @@ class CoreRouteHost final : public RouteHost {
     return client != nullptr && AdoptKeptRequests(client, /*has_later=*/true);
   }
 
+  void WaitForKeys(const Routed& routed) override {
+    Client* const client = core_.FindClient(routed.reply.client);
+    if (client == nullptr || client->wait() != nullptr) return;
+    client->WaitForKeys(routed.request.commands[0].args.args(), routed.reply.slot);
+    core_.ResumeLater(client);  // its input may have ended meanwhile
+  }
+
   void Release(uint64_t id) override {
     if (Client* const client = core_.FindClient(id)) {
       client->GateOpened();

@@ -81,10 +81,9 @@ struct Caller {
   bool retry = false;           // a blocked request that is tried again
   bool has_waited = false;      // for keys, at another leader or in a partition that is sealed
   bool guards_asked = false;    // inside EXEC, which has asked all its guards (kGuard) already
-  bool unconfirmed =
-      false;  // reads need no round: `reads: local`, one node, or a confirming sender
-  uint64_t waits_index = 0;  // WAIT that is run again: the entry whose copies it waited for
-  int64_t waited_ms = 0;     // how long a blocking command has waited elsewhere already
+  bool unconfirmed = false;     // reads need no round, as with `reads: local` or on one node
+  uint64_t waits_index = 0;     // WAIT that is run again: the entry whose copies it waited for
+  int64_t waited_ms = 0;        // how long a blocking command has waited elsewhere already
   // A function waits until this node has the libraries as of this revision of the meta partition,
   // which the client's own node had. 0: this is the client's node.
   uint64_t functions_revision = 0;

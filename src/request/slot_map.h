@@ -43,6 +43,7 @@ class PartitionStanding {
   // Whether this node leads and executes commands.
   bool leads() const { return leads_.load(); }
   void NoteLeader(uint64_t leader, bool leads) {
+    if (leader != 0 && leader_term() > highest_led_term()) highest_led_term_.store(leader_term());
     leader_.store(leader);
     leads_.store(leads);
   }
@@ -70,6 +71,8 @@ class PartitionStanding {
   // The term of leader(). It may stay lower than term() at a node that has left the group.
   uint64_t leader_term() const { return leader_term_.load(); }
   void NoteLeaderTerm(uint64_t term) { leader_term_.store(term); }
+  // The highest such term in which it knew of a leader.
+  uint64_t highest_led_term() const { return highest_led_term_.load(); }
   // The voters' node ids, as of the core's last tick.
   std::vector<uint64_t> voters() const;
   void NoteVoters(const std::vector<uint64_t>& voters);
@@ -85,6 +88,7 @@ class PartitionStanding {
   std::atomic<uint64_t> leader_{0};
   std::atomic<uint64_t> term_{0};
   std::atomic<uint64_t> leader_term_{0};
+  std::atomic<uint64_t> highest_led_term_{0};
   std::atomic<bool> leads_{false};
   std::atomic<bool> has_copy_{true};
   std::atomic<uint64_t> family_{0};

@@ -41,9 +41,6 @@ constexpr int64_t kLongestClosingMs = 60'000;
 constexpr size_t kMostUnreadBytes = size_t{16} << 20;
 // The same of one that has yet to log in: then it is closed.
 constexpr size_t kMostForStrangers = 64 * 1024;
-// Bytes of requests that have run, and are kept until their replies leave, before the next one
-// waits.
-constexpr size_t kMostKeptBytes = size_t{64} << 20;
 // Bytes of replies that one client may get in a turn. Then it is the others' turn, and the bytes
 // are sent while they are still in the processor's cache.
 constexpr size_t kMostTurnBytes = size_t{1} << 20;
@@ -164,7 +161,7 @@ void Session::LeaveWithoutWaiting() {
     const engine::Pipeline* const pipeline = core->forwarding().FindPipeline(id);
     if (pipeline == nullptr) return;
     const std::shared_ptr<engine::Operation> last = pipeline->operations.back();
-    if (last->holds_client() && last->blocks()) last->Cancel();
+    if (last->holds_client() && last->blocks() && !last->is_running()) last->Cancel();
     return;
   }
   const uint64_t slot = wait()->slot;
@@ -354,9 +351,8 @@ bool Session::HasSentEnough() const {
 
 bool Session::MayReply() {
   const size_t ahead = OutputAhead();
-  if (ahead >= kMostUnreadBytes || replies.bytes() >= kMostTurnBytes ||
-      replies.kept().bytes() >= kMostKeptBytes || replies.open_slots() >= kMostLateReplies ||
-      HasSentEnough()) {
+  if (ahead >= kMostUnreadBytes || replies.bytes() >= kMostTurnBytes || replies.kept().full() ||
+      replies.open_slots() >= kMostLateReplies || HasSentEnough()) {
     unread_ = true;
     return false;
   }
@@ -402,8 +398,7 @@ void Session::CountForUser(size_t bytes) const {
 
 void Session::ResumeWhenRead() {
   if (!unread_ || OutputAhead() > kMostUnreadBytes / 2 || replies.bytes() >= kMostTurnBytes ||
-      replies.kept().bytes() >= kMostKeptBytes || replies.open_slots() > kMostLateReplies / 2 ||
-      HasSentEnough()) {
+      replies.kept().full() || replies.open_slots() > kMostLateReplies / 2 || HasSentEnough()) {
     return;
   }
   unread_ = false;

@@ -5,17 +5,20 @@ them."""
 # also under: asan tsan
 
 import contextlib
+import socket
+import threading
 
 from bystanders import CALM, TWICE, lost_writes
 from distributed_loads import multi
 from harness import PATIENCE, SLOWNESS, Client, Server, equal, main, test, wait_for
-from nodes import cluster, lead_all, paused, raft
+from nodes import cluster, lead_all, node_id, paused, raft
 from resp import encode
 from slots import key_of
 
 PARTITIONS = 2
 NEAR, FAR = key_of(0, PARTITIONS), key_of(1, PARTITIONS)
 SOON = {"cluster_election_timeout": 600 * SLOWNESS}
+MUTED = object()
 LARGE = b"x" * (3 << 20)
 
 
@@ -97,6 +100,14 @@ def pipelines(tag: str) -> list[list[tuple[tuple, object]]]:
         [(("EVAL", TWICE, 2, near("j"), far("j")), [1, 1])],
         [(("ONCE", near("id"), "INCR", near("k")), 1), (("ONCE", near("id"), "INCR", near("k")), 1)],
         [(("SELECT", 3), "OK"), (("INCR", near("l")), 1), (("SELECT", 4), "OK"), (("INCR", near("l")), 1)],
+        [
+            (("RPUSH", near("q"), 1), 1),
+            *((request, MUTED) for request in (("CLIENT", "REPLY", "OFF"), ("RPUSH", near("q"), 2))),
+            *((request, MUTED) for request in multi(("RPUSH", near("q"), 3))),
+            *((request, MUTED) for request in multi(("RPUSH", near("q"), 4), ("INCR", far("q")))),
+            (("CLIENT", "REPLY", "ON"), "OK"),
+            (("LRANGE", near("q"), 0, -1), [b"1", b"2", b"3", b"4"]),
+        ],
         [(("APPEND", near("m"), LARGE), len(LARGE)), (("GET", near("m")), LARGE)],
         [(("SET", near("n"), LARGE), "OK"), (("STRLEN", near("n")), len(LARGE))],
         [(("RPUSH", near("o"), "job"), 1), (("BLPOP", near("o"), 0), [near("o").encode(), b"job"])],
@@ -115,7 +126,8 @@ def check_all_kinds(end_of_term, verdict: str) -> None:
                 send(c, *(request for request, _ in pairs))
         end_of_term(nodes)
         for c, pairs in zip(clients, work, strict=True):
-            equal(c.read_n(len(pairs)), [reply for _, reply in pairs], str(pairs[0])[:80])
+            replies = [reply for _, reply in pairs if reply is not MUTED]
+            equal(c.read_n(len(replies)), replies, str(pairs[0])[:80])
     with nodes[1].client() as c:
         equal(c("MGET", *(f"{{{NEAR}}}x{name}" for name in "abcdefghjk")), b"1 199 6 2 2 1 1 2 1 1".split())
     equal(lost_writes(nodes[0]).keys(), {verdict})
@@ -146,6 +158,84 @@ def a_client_that_was_served_gets_its_job_or_waits_on():
 
 
 @test
+def a_pop_that_has_to_wait_next_time_holds_up_no_earlier_reply():
+    nodes = start(cores=1)
+    with nodes[0].client(timeout=10 * PATIENCE) as c:
+        c("RPUSH", NEAR, "job")
+        with cut_off(nodes):
+            send(c, ("INCR", f"{{{NEAR}}}done"), ("BLPOP", NEAR, 0))
+        with paused(nodes[0]):
+            for follower in nodes[1:]:
+                follower.start()
+            with nodes[1].client(timeout=10 * PATIENCE) as other:
+                equal(other("LPOP", NEAR), b"job")
+        equal(c.read(), 1)
+        with nodes[1].client() as other:
+            other("RPUSH", NEAR, "next")
+        equal(c.read(), [NEAR.encode(), b"next"])
+
+
+@test
+def a_client_whose_input_has_ended_gets_the_job_that_it_popped():
+    nodes = start(cores=1)
+    with nodes[0].client(timeout=10 * PATIENCE) as c:
+        c("RPUSH", "jobs", "job")
+        with cut_off(nodes):
+            c.send("BLPOP", "jobs", 0)
+        c.socket.shutdown(socket.SHUT_WR)
+        elect_leader_again(nodes)
+        equal(c.read(), [b"jobs", b"job"])
+
+
+def start_apart() -> list[Server]:
+    """The first node leads all partitions but partition 1."""
+    nodes = cluster(partitions=4, cores=1, rebalance="no", **CALM | SOON)
+    lead_all(nodes[0], 4)
+    with nodes[0].client() as c:
+        equal(c("CLUSTER", "TRANSFER", 1, node_id(nodes[1])), "OK")
+        equal(c("MSET", key_of(0, 4), 0, key_of(1, 4), 0), "OK")
+    return nodes
+
+
+@test
+def a_transaction_in_front_of_a_distributed_one_doesnt_take_its_name():
+    nodes = start_apart()
+    own, other = key_of(0, 4), key_of(1, 4)
+    with nodes[0].client(timeout=10 * PATIENCE) as c:
+        with cut_off(nodes):
+            send(c, *multi(("INCR", f"{{{own}}}n")), ("ONCE", "id", "MSET", own, "new", other, "new"))
+        replace_leader(nodes)
+        equal(c.read_n(4)[2:], [[1], "OK"])
+        equal(c("MGET", own, other), [b"new", b"new"])
+
+
+@test
+def nor_does_it_end_the_watch_of_another_client():
+    nodes = start_apart()
+    own, other, local = key_of(0, 4), key_of(1, 4), key_of(3, 4)
+    watched = f"{{{own}}}watched"
+    with nodes[0].client() as first, nodes[0].client() as second:
+        equal([first("WATCH", watched), second("WATCH", watched)], ["OK", "OK"])
+        equal(first.pipeline([*multi(("INCR", own), ("INCR", local)), ("MSET", own, 5, other, 5)])[3:], [[1, 1], "OK"])
+        equal(second.pipeline(multi(("INCR", watched)))[2], [1])
+
+
+@test
+def a_client_cant_have_unlimited_requests_kept():
+    nodes = start(cores=1)
+    count = 50_000
+    with nodes[0].client(timeout=10 * PATIENCE) as c, nodes[0].client() as other:
+        with cut_off(nodes):
+            sender = threading.Thread(target=send, args=(c, *[("INCR", "n")] * count))
+            sender.start()
+        ran = int(other.info("commandstats")["cmdstat_incr"].split(",")[0].removeprefix("calls="))
+        assert 0 < ran <= 8192, ran
+        replace_leader(nodes)
+        equal(c.read_n(count), list(range(1, count + 1)))
+        sender.join()
+
+
+@test
 def messages_are_published_once():
     for end_of_term in (replace_leader, elect_leader_again):
         nodes = start(cores=1)
@@ -172,19 +262,21 @@ def without_a_leader_in_time_a_write_is_in_doubt():
 
 
 @test
-def a_request_doesnt_run_again_as_another_user_or_for_a_client_that_is_killed():
+def a_request_doesnt_run_again_as_another_user_in_another_protocol_or_for_a_client_that_is_killed():
     nodes = start(cores=1)
-    with nodes[0].client(timeout=10 * PATIENCE) as c:
+    with nodes[0].client(timeout=10 * PATIENCE) as c, nodes[0].client(timeout=10 * PATIENCE) as changing:
         c("ACL", "SETUSER", "other", "on", ">secret", "~*", "+@all")
         with nodes[0].client() as killed, nodes[0].client() as admin:
             killed_id = killed("CLIENT", "ID")
             with cut_off(nodes):
                 send(c, ("SET", "first", 1), ("AUTH", "other", "secret"))
+                send(changing, *multi(("HGETALL", "hash")), ("HELLO", 3))
                 killed.send("SET", "second", 1)
             equal(admin("CLIENT", "KILL", "ID", killed_id), 1)
         replace_leader(nodes)
         refusal, logged_in = c.read_n(2)
-        assert str(refusal).startswith("TRYAGAIN"), refusal
+        for reply in (refusal, changing.read_n(3)[2]):
+            assert str(reply).startswith("TRYAGAIN"), reply
         equal([logged_in, c("MGET", "first", "second")], ["OK", [None, None]])
 
 

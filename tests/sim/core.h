@@ -58,6 +58,7 @@ class Core final : public engine::RouteHost, public engine::PeerLinks {
   void Reply(const engine::Routed& routed, engine::PeerReply&& reply) override;
   void AdoptGated() override;
   bool AdoptGatedOf(uint64_t client) override;
+  void WaitForKeys(const engine::Routed&) override {}
   void Release(uint64_t) override {}
 
   // ---- engine::PeerLinks

@@ -166,11 +166,13 @@ bool Sessions::ReadsAsFollower(const engine::Operation& operation) {
   return true;
 }
 
-// As ChooseWay has it. The lock of another core is free half of the time.
-bool Sessions::MayRunAtOnce(const ReplyAddress& place, uint32_t partition) {
+// As the dispatcher has it. The lock of another core is free half of the time.
+bool Sessions::MayRunAtOnce(const ReplyAddress& place, const engine::Command& command,
+                            uint32_t partition) {
   engine::Forwarding& home = node_->forwarding(place.core);
   const engine::Pipeline* const pipeline = home.FindPipeline(place.client);
   if (place.core != 0) return pipeline == nullptr && home.Leads(partition) && rng_.Chance(1, 2);
+  if (pipeline != nullptr && engine::RunsScript(command)) return false;
   const auto lets_follow = [](const auto& one) { return one->LetsFollow(); };
   return home.router().Direct(partition) &&
          (pipeline == nullptr || std::ranges::all_of(pipeline->operations, lets_follow));
@@ -181,7 +183,7 @@ bool Sessions::RunsAtOnce(engine::Operation* operation) {
   const engine::PeerCommand& one = operation->request.commands[0];
   const engine::Request request{one.command, one.args.args(), one.db};
   engine::Partition* const partition = node_->partition(operation->request.partition);
-  if (!MayRunAtOnce(place, partition->id()) ||
+  if (!MayRunAtOnce(place, *one.command, partition->id()) ||
       !partition->Admit({place, {}}, {&request, 1}, false).runs()) {
     return false;
   }

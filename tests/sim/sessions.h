@@ -59,7 +59,8 @@ class Sessions {
   std::shared_ptr<engine::Operation> NewOperation(const engine::ReplyAddress& place);
   void StartWatch(const engine::ReplyAddress& place);
   bool ReadsAsFollower(const engine::Operation& operation);
-  bool MayRunAtOnce(const engine::ReplyAddress& place, uint32_t partition);
+  bool MayRunAtOnce(const engine::ReplyAddress& place, const engine::Command& command,
+                    uint32_t partition);
   bool RunsAtOnce(engine::Operation* operation);
   void EndWait(const engine::ReplyAddress& place, engine::PeerCancelMode mode);
 

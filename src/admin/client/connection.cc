@@ -113,7 +113,10 @@ void Hello(SessionContext& ctx) {
     return;
   }
   if (options.has_name) client.name = options.name;
-  if (options.protocol != 0) client.protocol = static_cast<int>(options.protocol);
+  if (options.protocol != 0 && options.protocol != client.protocol) {
+    client.OvertakeKept();  // they would be answered in this one
+    client.protocol = static_cast<int>(options.protocol);
+  }
   // The answer comes in the protocol that was just chosen.
   resp::Writer reply(ctx.reply.out(), client.protocol);
   const std::string& zone = ctx.core.config().zone;

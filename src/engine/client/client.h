@@ -236,7 +236,8 @@ class Client {
            name.size() + lib_name.size() + lib_version.size() + subscription_bytes() +
            (field_sets == nullptr ? 0 : field_sets->bytes()) +
            (watched.empty() ? 0 : watched_bytes) +
-           (tracking == nullptr ? 0 : tracking->prefix_bytes) + waiting_bytes();
+           (tracking == nullptr ? 0 : tracking->prefix_bytes) + waiting_bytes() +
+           replies.kept().bytes();
   }
   // Of a request that waits for keys. Its partition has the arguments, too, and the keys by name.
   size_t waiting_bytes() const {

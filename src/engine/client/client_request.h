@@ -30,6 +30,10 @@ Operation::Description Describe(const Client& client, uint32_t partition, PeerCo
 Operation::Description DescribeAgain(const Client& client, PeerCommand&& command,
                                      KeptRequests::Setting setting,
                                      const std::optional<Once>& once);
+// Whether the request's reply needs a reserved place, since it is muted and the request is kept.
+inline bool IsKeptMuted(const Client& client, const ExecResult& result) {
+  return client.reply_mode != ReplyMode::kOn && result.has_points();
+}
 // Keeps a request that has just run (engine/client/kept_requests.h). `bytes`: what `describe`
 // holds. `slot`: that of its reply; 0: it is the client's last. REQUIRES: ExecResult::has_points.
 void KeepRequest(Client* client, KeptRequests::Describer describe, size_t bytes, uint64_t slot = 0);
@@ -38,9 +42,7 @@ void KeepLargeCommand(Client* client, const Request& request, KeptRequests::Sett
 // The same for any command.
 [[gnu::always_inline]] inline void KeepCommand(Client* client, const Request& request,
                                                uint32_t partition, bool is_multi_partition) {
-  if (client->reply_mode != ReplyMode::kOn) return;
-  const KeptRequests::Setting setting{partition, is_multi_partition,
-                                      static_cast<uint8_t>(client->protocol)};
+  const KeptRequests::Setting setting{partition, is_multi_partition};
   if (client->core->large_argument.buffer != nullptr)
     return KeepLargeCommand(client, request, setting);
   client->replies.kept().Keep(client->replies.last_place(), request, setting, client->once);

@@ -49,14 +49,6 @@ bool SplitReplies(Client* client, std::span<KeptRequests::Kept> shared) {
   return true;
 }
 
-// Has the client wait for a blocking request that may run again. False: it has gone on.
-bool WaitAgain(Client* client, const Operation::Description& description, bool is_last) {
-  if (client->WaitsForKeysAt(description.slot)) return true;
-  if (!is_last) return false;
-  client->WaitForKeys(description.request.commands[0].args.args(), description.slot);
-  return true;
-}
-
 }  // namespace
 
 // ---- The buffer
@@ -80,6 +72,7 @@ void KeptRequests::Keep(const Place& place, Describer describe, size_t bytes) {
 void KeptRequests::DropFirst() {
   const Head& head = first();
   begin_ += head.size;
+  --count_;
   if (head.command != nullptr) return;
   described_bytes_ -= described_.front().bytes;
   described_.pop_front();
@@ -91,7 +84,7 @@ void KeptRequests::DropBefore(uint64_t slot) {
 
 void KeptRequests::Reset() {
   const size_t used = end_;
-  begin_ = end_ = described_bytes_ = 0;
+  begin_ = end_ = count_ = described_bytes_ = 0;
   described_.clear();
   if (capacity_ <= kMostIdleKeptCapacity) return;
   last_capacity_ = std::min(used + used / 8, kMostGuessedCapacity);
@@ -146,7 +139,8 @@ bool AdoptKeptRequests(Client* client, bool has_later) {
       const bool is_last = !has_later && &one == &all.back() && slot == replies.last_slot() &&
                            (!client->is_held() || client->WaitsForKeysAt(slot));
       const bool blocks = RetryState::Kind::Of(description.request).blocks;
-      if (blocks && !WaitAgain(client, description, is_last)) continue;
+      // It may have to wait next time, which only a client's last request can.
+      if (blocks && !is_last && !client->WaitsForKeysAt(slot)) continue;
       series.push_back(NewOperation(*client, std::move(description)));
       ends_pipeline = is_last;
     }

@@ -42,7 +42,6 @@ class KeptRequests {
   struct Setting {
     uint32_t partition = 0;
     bool is_multi_partition = false;
-    uint8_t protocol = 2;
   };
   // Makes the description of a request that is kept in some other form, without its slot.
   using Describer = absl::AnyInvocable<Operation::Description(const Client&)>;
@@ -82,9 +81,15 @@ class KeptRequests {
   std::vector<Kept> TakeAll(const Client& client);
 
   bool empty() const { return begin_ == end_; }
+  // Whether the client's next request has to wait. As operations they would take several times
+  // this.
+  bool full() const { return count_ >= kMostRequests || bytes() >= kMostBytes; }
   size_t bytes() const { return end_ - begin_ + described_bytes_; }
 
  private:
+  static constexpr size_t kMostRequests = 8192;
+  static constexpr size_t kMostBytes = size_t{8} << 20;
+
   // A record: this, a Once if it has one, and for each argument a u32 length and the bytes.
   struct Head {
     Place place;
@@ -111,6 +116,7 @@ class KeptRequests {
     head->place = place;
     head->size = size;
     end_ += size;
+    ++count_;
     return head;
   }
   void Grow(size_t more);
@@ -124,6 +130,7 @@ class KeptRequests {
   size_t last_capacity_ = 0;  // of a buffer that was freed; the next pipeline is likely as long
   size_t begin_ = 0;
   size_t end_ = 0;
+  size_t count_ = 0;
   std::list<Described> described_;
   size_t described_bytes_ = 0;
   uint64_t overtaken_before_ = 0;

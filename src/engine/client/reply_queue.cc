@@ -169,7 +169,7 @@ std::optional<ReplyQueue::Gated> ReplyQueue::Split(uint64_t slot, size_t replies
   node->has_run = true;
   node->expected_bytes = gated.bytes.size();
   ++open_slots_;
-  parts_[slot] = {std::vector<std::string>(replies), replies};
+  parts_[slot] = {std::vector<std::optional<std::string>>(replies), replies};
   return gated;
 }
 
@@ -179,13 +179,22 @@ bool ReplyQueue::FillPart(uint64_t slot, std::string_view bytes) {
   const auto it = parts_.find(shared);
   if (part == 0 || it == parts_.end()) return false;
   Parts& parts = it->second;
-  CHECK_MSG(parts.replies.at(part - 1).empty(), "a request is answered twice");
+  CHECK_MSG(!parts.replies.at(part - 1).has_value(), "a request is answered twice");
   parts.replies[part - 1] = bytes;
   if (--parts.missing > 0) return true;
-  std::string all;
-  for (const std::string& reply : parts.replies) all += reply;
+  std::string rest;
+  TakeParts(shared, &rest);
   parts_.erase(it);
-  return Fill(shared, all);
+  return Fill(shared, rest);
+}
+
+void ReplyQueue::TakeParts(uint64_t slot, std::string* out) {
+  const auto it = parts_.find(slot);
+  if (it == parts_.end()) return;
+  Parts& parts = it->second;
+  while (parts.taken < parts.replies.size() && parts.replies[parts.taken].has_value()) {
+    out->append(std::exchange(*parts.replies[parts.taken++], {}));
+  }
 }
 
 bool ReplyQueue::PutBefore(uint64_t slot, std::string_view bytes) {
@@ -235,7 +244,9 @@ SharedBytes ReplyQueue::TakeReady(std::string* out) {
     }
     Node& node = nodes_[head_];
     if (!IsOpen(node)) {
-      kept_.DropBefore(next_number_ - (nodes_.size() - head_));
+      const uint64_t slot = next_number_ - (nodes_.size() - head_);
+      kept_.DropBefore(slot);
+      if (!parts_.empty()) TakeParts(slot, out);  // the last one may wait for keys
       return nullptr;
     }
     bytes_ -= node.bytes.size();

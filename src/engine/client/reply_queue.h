@@ -109,14 +109,17 @@ class ReplyQueue {
 
   // The replies of a node that was split.
   struct Parts {
-    std::vector<std::string> replies;
+    std::vector<std::optional<std::string>> replies;
     size_t missing = 0;
+    size_t taken = 0;  // so many at the front have left
   };
 
   // Null when there is no such place (any more).
   Node* Find(uint64_t slot);
   Node* FindSlot(uint64_t slot);
   bool FillPart(uint64_t slot, std::string_view bytes);
+  // Moves the node's replies to `out` up to the first that is missing, if it was split.
+  void TakeParts(uint64_t slot, std::string* out);
   Node* Last() { return empty() ? nullptr : &nodes_.back(); }
   bool IsOpen(const Node& node) const;
   Node* Append();

@@ -226,8 +226,10 @@ bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {
 
 bool Forwarding::RunAgain(const ReplyAddress& place, bool stands_in_part) {
   const std::shared_ptr<Operation> operation = TakeGated(place);
-  if (operation != nullptr) operation->OnUndone(stands_in_part);
-  return operation != nullptr;
+  if (operation == nullptr) return false;
+  if (operation->blocks() && !operation->is_answered()) host_->WaitForKeys(*operation);
+  operation->OnUndone(stands_in_part);
+  return true;
 }
 
 bool Forwarding::Requeue(BlockedRequest* request) {
@@ -700,8 +702,15 @@ NotesSource Forwarding::NotesOf(uint32_t partition) const {
   if (partition == map.meta().id || !core_->AllRead(kProtocolWithNotes)) return NotesSource::kNone;
   const PartitionStanding& standing = *map.Get(partition).standing;
   // An attempt has to name its leader's term, and no lower one than earlier attempts have.
-  if (standing.leader_term() != standing.term()) return NotesSource::kNone;
-  return standing.has_copy() ? NotesSource::kOwnLog : NotesSource::kLeader;
+  const uint64_t term = standing.leader_term();
+  if (standing.has_copy())
+    return term == standing.term() ? NotesSource::kOwnLog : NotesSource::kNone;
+  return term >= standing.highest_led_term() ? NotesSource::kLeader : NotesSource::kNone;
+}
+
+uint64_t Forwarding::LeaderTermOf(uint32_t partition) const {
+  const PartitionStanding& standing = *host_->map().Get(partition).standing;
+  return std::max(standing.leader_term(), standing.highest_led_term());
 }
 
 size_t Forwarding::MaxItemBytes() const { return links_ == nullptr ? 0 : links_->max_item_bytes(); }

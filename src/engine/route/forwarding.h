@@ -165,6 +165,7 @@ class Forwarding final : public RouterHost {
   bool Leads(uint32_t partition) const override;
   raft::NodeId LeaderOf(uint32_t partition) const override;
   uint64_t TermOf(uint32_t partition) const override;
+  uint64_t LeaderTermOf(uint32_t partition) const override;
   bool IsSealed(uint32_t partition) const override;
   void PassOn(RoutedRequests requests) override;
   uint64_t LinkTo(raft::NodeId node) const override;

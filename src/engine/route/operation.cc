@@ -35,7 +35,8 @@ Operation::Operation(Forwarding* home, Description&& description)
       tracks_reads_(description.tracks_reads),
       reads_unconfirmed_(description.reads_unconfirmed),
       reply_slot_(description.slot),
-      partition_ids_(std::move(description.partitions)) {
+      partition_ids_(std::move(description.partitions)),
+      has_unwatched_(description.has_unwatched) {
   CHECK(is_ordered_ ? reply.client != 0 : !is_pipelined_);
   CHECK(answer_ != nullptr || request.IsCommand());
 }
@@ -117,7 +118,15 @@ void Operation::AdoptGated(const Series& series, bool ends_pipeline) {
     home.NoteGated(one);
   }
   for (auto it = series.front()->place_; it != operations.end(); ++it) {
-    if ((*it)->state_ == State::kRouted) (*it)->is_set_back = true;
+    Operation& later = **it;
+    if (later.state_ == State::kRouted) later.is_set_back = true;
+    // A script that is under way elsewhere may come to their keys, and wait for the next leader.
+    const auto is_apart = [&later](const auto& one) {
+      return one->request.IsMultiPartition() || one->request.partition != later.request.partition;
+    };
+    const bool is_script = later.IsExclusive() && !later.request.IsMultiPartition();
+    const bool is_under_way = later.number_ != 0 && !later.IsBetweenAttempts();
+    if (is_script && is_under_way && std::ranges::any_of(series, is_apart)) later.NoteRunInSeries();
   }
   Renumber(&pipeline);
 }
@@ -186,9 +195,12 @@ void Operation::Renumber(Pipeline* pipeline) {
   for (const std::shared_ptr<Operation>& one : pipeline->operations) {
     const uint64_t old_number = std::exchange(one->number_, ++pipeline->joined);
     if (old_number == 0) continue;
-    // What has overtaken it has overtaken all in front of it.
-    if (before.write > old_number) pipeline->last_in_series.write = one->number_ + 1;
-    if (before.any > old_number) pipeline->last_in_series.any = one->number_ + 1;
+    // All in front of what has run are overtaken, also those that have just joined.
+    const auto translate = [&](uint64_t last, uint64_t* to) {
+      if (last >= old_number) *to = last == old_number ? one->number_ : one->number_ + 1;
+    };
+    translate(before.write, &pipeline->last_in_series.write);
+    translate(before.any, &pipeline->last_in_series.any);
   }
 }
 

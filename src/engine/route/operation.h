@@ -104,6 +104,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
     // Another operation owns the request, and has sent it here as one attempt. That one also ends
     // the request's watches.
     bool is_attempt = false;
+    bool has_unwatched = false;      // an earlier run has ended its watches
     bool tracks_reads = false;       // see RouteHost::TrackReads
     bool reads_unconfirmed = false;  // see Caller
 
@@ -150,6 +151,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool holds_client() const { return holds_client_; }
   // The place of the reply, by the description or by AnswerAt; 0: there is none.
   uint64_t reply_slot() const { return reply_slot_; }
+  bool is_running() const { return state_ == State::kRunning; }
   bool is_answered() const { return state_ == State::kAnswered; }
   // Whether it may use any partition, so that the connection's other requests can't run beside it.
   bool IsExclusive() const;
@@ -405,7 +407,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
   bool needs_one_node_ : 1 = false;  // a distributed attempt has found that
   bool has_lost_lead_ : 1 = false;   // see MayBeSuperseded
-  bool has_unwatched_ = false;       // a local transaction has ended its watches
+  bool has_unwatched_;               // a local transaction has ended its watches
   bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `partitions_`
   bool is_end_undone_ = false;     // then: it was timed out by a leader that has stepped down since
   uint32_t timed_at_ = 0;          // then: the one that ends the wait

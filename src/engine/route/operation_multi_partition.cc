@@ -238,7 +238,8 @@ void Operation::GoElsewhere() {
   if (is_distributed) {
     // Its steps outlast a change of leaders, so it also waits for earlier requests that ran at
     // once.
-    if (!is_attempt_ && is_ordered_ && host_.AdoptGatedOf(reply.client)) return;
+    const bool has_adopted = !is_attempt_ && is_ordered_ && host_.AdoptGatedOf(reply.client);
+    if (has_adopted && (pipeline_ == nullptr || Previous() != nullptr)) return;
     return Coordinate();
   }
   request.partition = partition_ids_.front();

@@ -78,6 +78,8 @@ class RouteHost {
   virtual void AdoptGated() = 0;
   // The same for one client, which has sent a later request. False: it has none.
   virtual bool AdoptGatedOf(uint64_t client) = 0;
+  // Such a request is undone, and may block when it runs again.
+  virtual void WaitForKeys(const Routed& routed) = 0;
   // See Operation::HoldClient.
   virtual void Release(uint64_t client) = 0;
 };

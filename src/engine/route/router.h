@@ -75,6 +75,8 @@ class RouterHost {
   // The node that leads the partition, as far as is known; 0: unknown.
   virtual raft::NodeId LeaderOf(uint32_t partition) const = 0;
   virtual uint64_t TermOf(uint32_t partition) const = 0;  // see PartitionStanding
+  // For a node without a copy, which may have left the group in a term that nobody else is in.
+  virtual uint64_t LeaderTermOf(uint32_t partition) const { return TermOf(partition); }
   // Others have the partition's slots now (SlotMap::IsSealed), and get these requests. None of them
   // has been executed since it was submitted or came back. PassOn also takes what is set back.
   virtual bool IsSealed(uint32_t /*partition*/) const { return false; }

@@ -21,7 +21,9 @@ void Verdicts::Name(Routed* routed, uint64_t link) {
   const bool is_fit = !routed->retry.may_have_run() && request.ActsOnlyInLogs() &&
                       (routed->writes() || (request.txn == nullptr && !request.IsMultiPartition()));
   const NotesSource source = is_fit ? host_->NotesOf(request.partition) : NotesSource::kNone;
-  const uint64_t term = source == NotesSource::kNone ? 0 : host_->TermOf(request.partition);
+  uint64_t term = 0;
+  if (source == NotesSource::kOwnLog) term = host_->TermOf(request.partition);
+  if (source == NotesSource::kLeader) term = host_->LeaderTermOf(request.partition);
   routed->is_named = term != 0;
   if (!routed->is_named) return;
   routed->attempt_home = request.partition;

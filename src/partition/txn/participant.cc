@@ -104,7 +104,8 @@ void Participant::Take(const PeerRequest& request, Done done) {
     partition_->notes().AddReplies(attempt, answer.replies, result.outcome);
   }
   // A coordinator on this node is no client, but waits for the log in the same way.
-  if (has_committed && request.sender == nullptr) result.outcome.client = UINT64_MAX;
+  constexpr uint64_t kOwnCoordinator = UINT64_MAX;
+  if (has_committed && request.sender == nullptr) result.outcome.client = kOwnCoordinator;
   auto reply = std::make_unique<ReplyWaiter>(std::move(answer), /*is_write=*/has_committed,
                                              RetryState::Kind{.writes = commits}, std::move(done));
   const auto waiter = std::holds_alternative<TxnWait>(message.step)
