@@ -150,6 +150,8 @@ void FinishReply(Client* client) {
 void FinishReply(Client* client, Partition* partition, const ExecResult& result) {
   if (client->reply_mode == ReplyMode::kOn) {
     client->replies.Commit(partition, result.gate, result.is_write);
+  } else if (result.gate.point.is_set()) {
+    client->replies.CommitMuted(partition, result.gate, result.is_write);
   } else {
     client->replies.Abandon();
   }

@@ -474,8 +474,7 @@ bool RunExecAtOnce(Client* client, Way way, uint32_t id,
     HoldFor(client, operation.get());
   } else if (!result.refusal.empty()) {
     ReplyRefused(client, result.refusal);
-  } else if (locks_core || IsKeptMuted(*client, result) ||
-             (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
+  } else if (locks_core || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
     AnswerMultiPartitionExec(client, transaction, result, std::move(replies),
                              RepetitionOf(transaction, id, once, result));
     WaitForAnnouncement(client, partition, result);

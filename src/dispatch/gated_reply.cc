@@ -28,13 +28,12 @@ void FillWhenFinal(Client* client, uint64_t slot, const std::vector<PartitionGat
 
 void AnswerMultiPartition(Client* client, const ExecResult& result, std::string bytes) {
   const std::vector<PartitionGate> waits = GatesOf(client->core->forwarding(), result);
-  const bool may_be_queued = !IsKeptMuted(*client, result);
-  if (may_be_queued && waits.empty()) {
+  if (waits.empty() && !IsKeptMuted(*client, result)) {
     client->replies.Begin(nullptr)->append(bytes);
     FinishReply(client);
     return;
   }
-  if (may_be_queued && waits.size() == 1 && waits[0].partition->host() == client->core) {
+  if (waits.size() == 1 && waits[0].partition->host() == client->core) {
     ExecResult own;
     own.gate = waits[0].gate;
     own.is_write = result.is_write;

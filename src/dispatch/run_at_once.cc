@@ -84,7 +84,7 @@ void WaitForRun(Client* client, Way way, Partition* partition, const Request& re
   HoldFor(client, operation.get());
 }
 
-// Takes a reply out of the client's queue again, where it can't wait for its gate. The
+// Takes a reply out of the client's queue again, which can't wait for a gate of another core. The
 // partition delivers it when the gate is open.
 void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
                  std::string bytes) {
@@ -109,8 +109,8 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
     client->replies.Abandon();
     return client->CloseForReply();
   }
-  const bool waits_elsewhere = way == Way::kLockedCore && !partition->IsOpen(result.gate);
-  if (waits_elsewhere || IsKeptMuted(*client, result)) {
+  if (way == Way::kLockedCore &&
+      (!partition->IsOpen(result.gate) || IsKeptMuted(*client, result))) {
     AnswerLater(client, partition, result, out->substr(begin));
   } else {
     way == Way::kHere ? FinishReply(client, partition, result) : FinishReply(client);

@@ -172,7 +172,9 @@ void Session::LeaveWithoutWaiting() {
 void Session::PaceInput() {
   if (closing || throttled_) return;
   // Only reading shows that a client has left.
-  const bool waits_for_node = stalled_ || (is_held() && wait() == nullptr);
+  const bool waits_for_commits =
+      unread_ && (replies.kept().full() || muted_slots.size() > kMostLateReplies / 2);
+  const bool waits_for_node = stalled_ || ((is_held() || waits_for_commits) && wait() == nullptr);
   if (waits_for_node && input_bytes() >= kMostAhead) {
     connection_.PauseReading();
   } else if (connection_.reading_paused()) {
@@ -397,6 +399,8 @@ void Session::CountForUser(size_t bytes) const {
 }
 
 void Session::ResumeWhenRead() {
+  // A client that sends all before it reads must be read, once it waits for itself alone.
+  if (unread_ && connection_.reading_paused()) PaceInput();
   if (!unread_ || OutputAhead() > kMostUnreadBytes / 2 || replies.bytes() >= kMostTurnBytes ||
       replies.kept().full() || replies.open_slots() > kMostLateReplies / 2 || HasSentEnough()) {
     return;
@@ -412,6 +416,8 @@ void Session::ProtocolError() {
 }
 
 void Session::Resume() {
+  // A request that had run is undone, and would wait now.
+  if (input_ended_ && !closing && waits_for_keys()) LeaveWithoutWaiting();
   stalled_ = false;
   if (is_held() || closing) return;
   // When called from inside Process (the reply came at once), the loop there goes on by itself.

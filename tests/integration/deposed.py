@@ -158,19 +158,28 @@ def a_client_that_was_served_gets_its_job_or_waits_on():
 
 
 @test
-def a_pop_that_has_to_wait_next_time_holds_up_no_earlier_reply():
+def a_pop_that_has_to_wait_next_time_holds_up_nothing_and_ends_with_its_client():
     nodes = start(cores=1)
-    with nodes[0].client(timeout=10 * PATIENCE) as c:
+    left = f"{{{NEAR}}}left"
+    with nodes[0].client(timeout=10 * PATIENCE, resp=3) as c:
         c("RPUSH", NEAR, "job")
-        with cut_off(nodes):
+        c("RPUSH", left, "job")
+        c.send("SUBSCRIBE", "news")
+        c.read()
+        with nodes[0].client() as leaving, cut_off(nodes):
             send(c, ("INCR", f"{{{NEAR}}}done"), ("BLPOP", NEAR, 0))
+            leaving.send("BLPOP", left, 0)
         with paused(nodes[0]):
             for follower in nodes[1:]:
                 follower.start()
             with nodes[1].client(timeout=10 * PATIENCE) as other:
-                equal(other("LPOP", NEAR), b"job")
+                equal([other("LPOP", NEAR), other("LPOP", left)], [b"job", b"job"])
         equal(c.read(), 1)
-        with nodes[1].client() as other:
+        with nodes[0].client() as other:
+            other("PUBLISH", "news", "early")
+            equal(list(c.read())[-1], b"early")
+            other("RPUSH", left, "stays")
+            equal(other("LLEN", left), 1)
             other("RPUSH", NEAR, "next")
         equal(c.read(), [NEAR.encode(), b"next"])
 
@@ -221,13 +230,15 @@ def nor_does_it_end_the_watch_of_another_client():
 
 
 @test
-def a_client_cant_have_unlimited_requests_kept():
+def a_client_with_many_kept_requests_is_read_no_further():
     nodes = start(cores=1)
     count = 50_000
     with nodes[0].client(timeout=10 * PATIENCE) as c, nodes[0].client() as other:
         with cut_off(nodes):
             sender = threading.Thread(target=send, args=(c, *[("INCR", "n")] * count))
             sender.start()
+        input_bytes = max(int(field[5:]) for field in other("CLIENT", "LIST").split() if field.startswith(b"qbuf="))
+        assert input_bytes < 300_000, input_bytes
         ran = int(other.info("commandstats")["cmdstat_incr"].split(",")[0].removeprefix("calls="))
         assert 0 < ran <= 8192, ran
         replace_leader(nodes)

@@ -276,7 +276,7 @@ void World::SendRequests(raft::NodeId node, const std::vector<Request>& requests
     After(1 + rng_.Below(kClientLatencyUs), [this, node, requests, address] {
       Machine& machine = At(node);
       if (machine.node() == nullptr) {
-        if (address.client >= Bystanders::kAddress) return;  // only Clients hear of refusals
+        if (address.client >= HistoryClients::kAddress) return;  // only Clients hear of refusals
         After(1 + rng_.Below(kClientLatencyUs), [this, address] { clients_->OnRefused(address); });
         return;
       }

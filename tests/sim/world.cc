@@ -365,7 +365,7 @@ World::World(uint64_t seed, Mutant mutant)
   if (options.has_histories) AddHistories();
   if (moves) AddMoves();
   if (mutant == Mutant::kNone || IsOfRetries(mutant) || IsOfNotes(mutant) ||
-      IsOfFormerTerms(mutant) || IsOfSendersReads(mutant))
+      IsOfFormerTerms(mutant))
     AddPipelines(has_lists, options.runs_distributed);
 }
 

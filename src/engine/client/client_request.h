@@ -30,7 +30,7 @@ Operation::Description Describe(const Client& client, uint32_t partition, PeerCo
 Operation::Description DescribeAgain(const Client& client, PeerCommand&& command,
                                      KeptRequests::Setting setting,
                                      const std::optional<Once>& once);
-// Whether the request's reply needs a reserved place, since it is muted and the request is kept.
+// Whether the request's reply needs a place although it is muted, since the request is kept.
 inline bool IsKeptMuted(const Client& client, const ExecResult& result) {
   return client.reply_mode != ReplyMode::kOn && result.has_points();
 }

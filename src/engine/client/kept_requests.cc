@@ -41,6 +41,7 @@ bool SplitReplies(Client* client, std::span<KeptRequests::Kept> shared) {
     // The last reply may end with a value, which came after its request was kept.
     const size_t end = i + 1 == shared.size() ? gated->bytes.size() : place.end;
     place.slot = SlotOfPart(place.slot, i + 1);
+    if (gated->is_muted) client->muted_slots.push_back(place.slot);
     gated->partition->DeliverAt({gated->gate.index, gated->gate.round, place.point},
                                 gated->is_write, {client->core->number(), client->id, place.slot},
                                 gated->bytes.substr(begin, end - begin));

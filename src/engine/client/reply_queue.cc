@@ -34,7 +34,7 @@ std::string* ReplyQueue::Begin(Partition* partition) {
   // A reply may share a node with the one before it if both wait for the same. What this one waits
   // for is known at Commit only, so here the partition decides, and Commit may part them again.
   const bool shares = last != nullptr && last->state != State::kSlot && last->value == nullptr &&
-                      (partition == nullptr || last->partition == partition);
+                      !last->is_muted && (partition == nullptr || last->partition == partition);
   if (!shares) {
     last = Append();
   }
@@ -65,6 +65,24 @@ void ReplyQueue::Commit(Partition* partition, const Gate& gate, bool is_write) {
   last->partition = partition;
   last->gate = gate;
   last->is_write = is_write;
+}
+
+void ReplyQueue::CommitMuted(Partition* partition, const Gate& gate, bool is_write) {
+  Abandon();
+  Node* node = Last();
+  const bool shares = node != nullptr && node->is_muted && node->partition == partition &&
+                      node->gate.OpensWith(gate) && node->is_write == is_write &&
+                      node->replies < kMostShared;
+  if (shares) {
+    ++node->replies;
+  } else {
+    node = Append();
+  }
+  node->state = State::kGated;
+  node->partition = partition;
+  node->gate = gate;
+  node->is_write = is_write;
+  node->is_muted = true;
 }
 
 void ReplyQueue::CommitReady() {
@@ -159,7 +177,7 @@ std::optional<ReplyQueue::Gated> ReplyQueue::Split(uint64_t slot, size_t replies
   Node* const node = Find(slot);
   if (node == nullptr || node->state != State::kGated || IsOpen(*node)) return std::nullopt;
   if (node->replies != replies) return std::nullopt;
-  Gated gated{std::exchange(node->partition, nullptr), node->gate, node->is_write,
+  Gated gated{std::exchange(node->partition, nullptr), node->gate, node->is_write, node->is_muted,
               std::exchange(node->bytes, {})};
   if (const auto value = std::move(node->value)) {
     gated.bytes.append(**value).append("\r\n");
@@ -192,12 +210,30 @@ void ReplyQueue::TakeParts(uint64_t slot, std::string* out) {
   const auto it = parts_.find(slot);
   if (it == parts_.end()) return;
   Parts& parts = it->second;
-  while (parts.taken < parts.replies.size() && parts.replies[parts.taken].has_value()) {
-    out->append(std::exchange(*parts.replies[parts.taken++], {}));
+  for (; parts.taken < parts.replies.size(); ++parts.taken) {
+    if (parts.taken + 1 == parts.replies.size()) {
+      bytes_ -= parts.before_last.size();
+      out->append(std::exchange(parts.before_last, {}));
+    }
+    std::optional<std::string>& reply = parts.replies[parts.taken];
+    if (!reply.has_value()) return;
+    out->append(std::exchange(*reply, {}));
   }
 }
 
+bool ReplyQueue::PutBeforePart(uint64_t slot, std::string_view bytes) {
+  const auto it = parts_.find(last_slot());
+  if (it == parts_.end()) return false;
+  Parts& parts = it->second;
+  const bool is_last = slot == SlotOfPart(it->first, parts.replies.size());
+  if (!is_last || parts.replies.back().has_value()) return false;
+  parts.before_last.append(bytes);
+  bytes_ += bytes.size();
+  return true;
+}
+
 bool ReplyQueue::PutBefore(uint64_t slot, std::string_view bytes) {
+  if (PutBeforePart(slot, bytes)) return true;
   Node* last = Last();
   if (last == nullptr || slot + 1 != next_number_ || last->state != State::kSlot) return false;
   // Only one place at a time. An earlier slot that is filled takes what was put before it.
@@ -286,7 +322,7 @@ void ReplyQueue::LoseGates(Partition* partition) {
       bytes_ -= (*node.value)->size();
       node.value = nullptr;
     }
-    for (uint32_t r = 0; r < node.replies; ++r) {
+    for (uint32_t r = 0; r < node.replies && !node.is_muted; ++r) {
       node.bytes.push_back('-');
       const bool proposed = node.gate.index <= partition->proposed_index();
       node.bytes.append(LostReply(node.is_write, proposed));

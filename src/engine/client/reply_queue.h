@@ -29,6 +29,8 @@ class ReplyQueue {
   std::string* Begin(Partition* partition);
   // The reply appended since Begin waits for `gate`.
   void Commit(Partition* partition, const Gate& gate, bool is_write);
+  // The same for a reply that isn't sent. It keeps the place of its request, which may run again.
+  void CommitMuted(Partition* partition, const Gate& gate, bool is_write);
   // The reply appended since Begin waits for nothing.
   void CommitReady();
   // The reply that was just committed goes on with this value and a line end.
@@ -79,6 +81,7 @@ class ReplyQueue {
     Partition* partition = nullptr;
     Gate gate;
     bool is_write = false;
+    bool is_muted = false;
     std::string bytes;
   };
   // Takes out the replies at `slot`, if they are so many and their gate is closed. Each gets a
@@ -99,6 +102,7 @@ class ReplyQueue {
     std::string bytes;
     State state = State::kReady;
     bool is_write = false;
+    bool is_muted = false;
     bool has_run = false;       // of a slot: see ReserveFor
     size_t expected_bytes = 0;  // the same
     uint32_t replies = 1;
@@ -111,12 +115,14 @@ class ReplyQueue {
   struct Parts {
     std::vector<std::optional<std::string>> replies;
     size_t missing = 0;
-    size_t taken = 0;  // so many at the front have left
+    size_t taken = 0;              // so many at the front have left
+    std::string before_last = {};  // see PutBefore
   };
 
   // Null when there is no such place (any more).
   Node* Find(uint64_t slot);
   Node* FindSlot(uint64_t slot);
+  bool PutBeforePart(uint64_t slot, std::string_view bytes);
   bool FillPart(uint64_t slot, std::string_view bytes);
   // Moves the node's replies to `out` up to the first that is missing, if it was split.
   void TakeParts(uint64_t slot, std::string* out);

@@ -68,6 +68,8 @@ Status Forwarding::OnReplyItem(uint64_t link, std::string_view bytes) {
   PeerReply reply;
   RETURN_IF_ERROR(DecodePeerReply(bytes, &reply));
   if (reply.asks_ack) {
+    // The leader goes on with the connection's later writes, so this reply must not be dropped.
+    reply.is_idle = false;
     const uint64_t losses = router_.LossesAt(links_->PeerOf(link).node);
     Tell(link, transport::ItemKind::kNotice,
          EncodePeerNotice({PeerNotice::Type::kReceived, reply.id, losses}));
