@@ -117,6 +117,23 @@ void Bystanders::ReadLists(raft::NodeId node) {
   Send(node, {read(list_), read(moved_)}, /*goes_on=*/false);
 }
 
+void Bystanders::Append(raft::NodeId node) {
+  Send(node, {Make(Kind::kUnchecked, {{"rpush", list_, "last"}})}, /*goes_on=*/false);
+}
+
+// A read that is alone may be answered by its node's copy.
+void Bystanders::ReadLengths(raft::NodeId node) {
+  const Asked read = Make(Kind::kUnchecked, {{"llen", list_}});
+  Send(node, {read, read}, /*goes_on=*/false);
+}
+
+bool Bystanders::HasStaleRead() const {
+  const resp::Reply& written = asked_[asked_.size() - 3].reply;
+  return !written.is_error() && std::any_of(asked_.end() - 2, asked_.end(), [&](const Asked& read) {
+    return !read.reply.is_error() && read.reply.integer < written.integer;
+  });
+}
+
 std::string Bystanders::WhyNotExact() const {
   const std::vector<std::string> list = ElementsOf(asked_[asked_.size() - 2].reply);
   std::vector<std::string> moved = ElementsOf(asked_.back().reply);

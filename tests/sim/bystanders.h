@@ -34,6 +34,12 @@ class Bystanders {
   // What is wrong with them; empty: nothing. REQUIRES: idle again, and there was no error.
   std::string WhyNotExact() const;
 
+  // Two steps of another test: a write, and when it is answered, reads that have to show it.
+  void Append(raft::NodeId node);
+  void ReadLengths(raft::NodeId node);
+  // Whether one of those reads has missed the write. REQUIRES: idle.
+  bool HasStaleRead() const;
+
  private:
   enum class Kind : uint8_t {
     kAppend,     // puts its element at the end of the list

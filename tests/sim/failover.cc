@@ -107,6 +107,43 @@ void World::CheckFailover() {
     return report_.Violation("after a failover " + why);
   }
   ++report_[Count::kFailoversUnnoticed];
+  if (IsOfSendersReads(mutant_) || rng_.Chance(1, 3)) CheckForwardedReads(partition, origins);
+}
+
+void World::CheckForwardedReads(uint32_t partition, const std::vector<raft::NodeId>& origins) {
+  constexpr uint64_t kApartUs = 900'000;
+  const uint64_t crashes = Crashes();
+  Machine* const leader = Leader(partition);
+  const raft::NodeId reader = origins[rng_.Below(origins.size())];
+  if (reader == leader->id()) return;
+  // Either the reader is cut off with the leader, or it votes while that one is paused.
+  const bool is_paused = rng_.Chance(1, 2);
+  for (const auto& other : machines_) {
+    const raft::NodeId id = other->id();
+    if (id == leader->id() || id == reader) continue;
+    cut_.insert({{leader->id(), id}, {id, leader->id()}});
+    if (!is_paused) cut_.insert({{reader, id}, {id, reader}});
+    TellUnreachable(id, leader->id());
+  }
+  if (is_paused) leader->Pause(kApartUs);
+  const uint64_t until_us = now_us_ + kApartUs;
+  const auto run_until = [this, until_us](const auto& holds) {
+    while (!holds() && now_us_ < until_us) RunUntil(now_us_ + 1000);
+    return holds();
+  };
+  const auto is_replaced = [&] {
+    return Leader(partition) != nullptr && Leader(partition) != leader;
+  };
+  const auto is_answered = [this] { return bystanders_->idle(); };
+  bool has_read = run_until(is_replaced);
+  if (has_read) bystanders_->Append(Leader(partition)->id());
+  has_read = has_read && run_until(is_answered);
+  if (has_read) bystanders_->ReadLengths(reader);
+  RunUntil(until_us + 100'000);
+  cut_.clear();
+  if (RunUntilCalm(crashes) && has_read && bystanders_->HasStaleRead()) {
+    report_.Violation("a leader that was replaced has answered a read with an old value");
+  }
 }
 
 }  // namespace holdfast::sim

@@ -199,7 +199,11 @@ bool Sessions::RunsAtOnce(engine::Operation* operation) {
     operation->AdoptSuspended(partition);
   } else {
     const engine::Gate gate = DistortGate(node_->options().mutant, result);
-    if (result.has_points()) sessions_.at(place.client).gated.insert(place.slot);
+    if (result.has_points()) {
+      Session& session = sessions_.at(place.client);
+      session.gated.insert(place.slot);
+      session.runs[place.slot] = {partition->id()};
+    }
     partition->DeliverAt(gate, result.is_write, place, std::move(reply));
   }
   return true;
@@ -272,7 +276,15 @@ void Sessions::Answer(const ReplyAddress& place, std::string bytes) {
   sessions_.erase(it);
 }
 
+Sessions::Run* Sessions::FindRun(const ReplyAddress& place) {
+  const auto session = sessions_.find(place.client);
+  if (session == sessions_.end()) return nullptr;
+  const auto run = session->second.runs.find(place.slot);
+  return run == session->second.runs.end() ? nullptr : &run->second;
+}
+
 void Sessions::Deliver(const ReplyAddress& place, std::string bytes) {
+  if (Run* const run = FindRun(place)) run->stands = !bytes.starts_with('-');
   auto deliver = [this, place, bytes = std::move(bytes)]() mutable {
     if (!node_->forwarding(place.core).Deliver(place, &bytes)) Answer(place, std::move(bytes));
   };
@@ -281,6 +293,14 @@ void Sessions::Deliver(const ReplyAddress& place, std::string bytes) {
 
 void Sessions::Requeue(engine::BlockedRequest request) {
   const ReplyAddress place = request.address;
+  if (const Run* const undone = FindRun(place)) {
+    std::map<uint64_t, Run>& runs = sessions_.at(place.client).runs;
+    for (auto later = runs.upper_bound(place.slot); later != runs.end(); ++later) {
+      CHECK_MSG(!later->second.stands || later->second.partition != undone->partition,
+                "a reply stands behind a request that is undone");
+    }
+    runs.erase(place.slot);
+  }
   auto give = [this, place, request = std::move(request)]() mutable {
     if (node_->forwarding(place.core).Requeue(&request) || !sessions_.contains(place.client))
       return;

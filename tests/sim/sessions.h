@@ -42,15 +42,21 @@ class Sessions {
   void Requeue(engine::BlockedRequest request);
 
  private:
+  // Of a request that ran at once, and has a point.
+  struct Run {
+    uint32_t partition = 0;
+    bool stands = false;
+  };
   // A request's slot is its position, from 1 on.
   struct Session {
     std::vector<Request> requests;
     engine::ReplyAddress address;
     uint32_t core = 0;
     std::set<uint64_t> answered = {};
-    std::set<uint64_t> gated = {};    // they ran at once, and may have to run again
-    std::set<uint64_t> adopted = {};  // they have become operations since
-    uint64_t holding_slot = 0;        // the next request waits for this reply
+    std::set<uint64_t> gated = {};      // they ran at once, and may have to run again
+    std::set<uint64_t> adopted = {};    // they have become operations since
+    std::map<uint64_t, Run> runs = {};  // by slot
+    uint64_t holding_slot = 0;          // the next request waits for this reply
     std::vector<engine::WatchedKey> watched = {};
   };
 
@@ -62,6 +68,7 @@ class Sessions {
   bool MayRunAtOnce(const engine::ReplyAddress& place, const engine::Command& command,
                     uint32_t partition);
   bool RunsAtOnce(engine::Operation* operation);
+  Run* FindRun(const engine::ReplyAddress& place);  // null: there is none
   void EndWait(const engine::ReplyAddress& place, engine::PeerCancelMode mode);
 
   Node* const node_;

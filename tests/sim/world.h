@@ -207,6 +207,8 @@ class World final : public HistoryClients::Host {
   // ---- failover.cc
   // One fault of a leader, which clients at the other nodes must not notice.
   void CheckFailover();
+  // A leader is replaced, and still gets the reads of one node.
+  void CheckForwardedReads(uint32_t partition, const std::vector<raft::NodeId>& origins);
   void FailLeader(Machine* leader, bool crashes);
   // Runs until they have their replies, and Converged. False: something is wrong, or Crashes()
   // isn't `crashes`.
