@@ -98,17 +98,15 @@ void KeepLargeCommand(Client* client, const Request& request, KeptRequests::Sett
   const auto position = static_cast<size_t>(
       std::ranges::find(others, large.bytes.data(), &std::string_view::data) - others.begin());
   if (position < others.size()) others[position] = {};
-  OwnedArgs small(others);
-  const size_t bytes = small.MemoryBytes();  // the log has the large one anyway
   std::optional<Once> once;
   if (client->once != nullptr) once = *client->once;
-  auto describe = [command = request.command, db = request.db, others = std::move(small), position,
+  auto describe = [command = request.command, db = request.db, others = OwnedArgs(others), position,
                    large, setting, once](const Client& owner) {
     std::vector<std::string_view> args(others.args().begin(), others.args().end());
     if (position < args.size()) args[position] = large.bytes;
     return DescribeAgain(owner, {command, db, OwnedArgs(args)}, setting, once);
   };
-  KeepRequest(client, std::move(describe), bytes);
+  KeepRequest(client, std::move(describe), large.buffer->size());
 }
 
 void KeepRequest(Client* client, KeptRequests::Describer describe, size_t bytes, uint64_t slot) {
