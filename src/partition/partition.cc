@@ -35,6 +35,11 @@ void AddFactsForNote(const Request& request, const data::Keyspace& keyspace, boo
   outcome->may_write |= request.command->may_write();
 }
 
+// See Outcome::client. Commands on a numbered partition may act outside its log.
+uint64_t ClientToMark(const Request& request, const Caller& caller) {
+  return request.command->route == Route::kPartition ? 0 : caller.client;
+}
+
 Caller WithErrorCounted(Caller caller) {
   caller.error_counted = true;
   return caller;
@@ -157,8 +162,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   context.local_txn_ = outcome->local_txn;
   context.RunHandler();
   if (caller.attempt.is_set()) AddFactsForNote(request, *keyspace_, context.saw_memory_, outcome);
-  // Commands on a numbered partition may act outside its log.
-  outcome->client = request.command->route == Route::kPartition ? 0 : caller.client;
+  outcome->client = ClientToMark(request, caller);
   if (context.postponed_) {
     CHECK(!context.emitted() && out->size() == begin);
     outcome->postponed = true;
@@ -166,8 +170,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   }
   if (context.lost_) {
     out->resize(begin);
-    writer.Error(kTryAgain);
-    return;
+    return writer.Error(kTryAgain);
   }
   if (!context.wanted().empty()) {
     CHECK(!context.emitted());

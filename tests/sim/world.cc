@@ -42,6 +42,11 @@ bool RunsDistributed(uint64_t seed, Mutant mutant) {
          (HasSplits(seed, mutant) && seed % 7 > 3);
 }
 
+bool HasPipelines(Mutant mutant) {
+  return mutant == Mutant::kNone || IsOfRetries(mutant) || IsOfNotes(mutant) ||
+         IsOfFormerTerms(mutant);
+}
+
 // Sixteen seeds of nineteen. Other mutants are caught without.
 bool HasNotes(uint64_t seed, Mutant mutant) {
   return mutant == Mutant::kNone
@@ -364,9 +369,7 @@ World::World(uint64_t seed, Mutant mutant)
   clients_ = std::make_unique<Clients>(this, clients, rng_.Next(), &report_);
   if (options.has_histories) AddHistories();
   if (moves) AddMoves();
-  if (mutant == Mutant::kNone || IsOfRetries(mutant) || IsOfNotes(mutant) ||
-      IsOfFormerTerms(mutant))
-    AddPipelines(has_lists, options.runs_distributed);
+  if (HasPipelines(mutant)) AddPipelines(has_lists, options.runs_distributed);
 }
 
 void World::AddPipelines(bool spreads, bool runs_distributed) {

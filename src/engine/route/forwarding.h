@@ -143,7 +143,7 @@ class Forwarding final : public RouterHost {
   // Whether clients are told of changes, which they have to hear of before the writer's reply.
   bool TellsChanges() const;
 
-  // ---- On the partition's core.
+  // ---- On the partition's core; forwarding_runs.cc.
   // A request of another node, by the link that core `home` knows as `caller`.
   void RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& request);
   // The same for a series. Caller 0 is that core itself.

@@ -29,6 +29,14 @@ struct ServedAnswer {
   OwnedArgs args;  // if it may have to wait again
 };
 
+Outcome OutcomeOfServing(const ExecContext& context) {
+  Outcome outcome;
+  outcome.index = context.gate_index();
+  outcome.client = context.caller.client;
+  outcome.wrote = context.emitted();
+  return outcome;
+}
+
 }  // namespace
 
 void WaitingRequests::WakeDatabases(uint32_t databases) {
@@ -165,10 +173,7 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
     }
     if (request.in_line == InLine::kWhenDue) --*due_budget;
     context.PassOnKeyEvents();
-    Outcome outcome;
-    outcome.index = context.gate_index();
-    outcome.client = caller.client;
-    outcome.wrote = context.emitted();
+    Outcome outcome = OutcomeOfServing(context);
     outcome.saw_keys = context.saw_keys_;
     outcome.saw_memory = partition_->keyspace().map().IsInMemory(db);
     outcome.may_write = request.command->may_write();
