@@ -186,13 +186,15 @@ def a_pop_that_has_to_wait_next_time_holds_up_nothing_and_ends_with_its_client()
 
 @test
 def a_client_whose_input_has_ended_gets_the_job_that_it_popped():
-    nodes = start(cores=1)
+    """Such a client gets replies for five seconds, so the election has to be quick."""
+    nodes = start(cores=1, cluster_election_timeout=600)
     with nodes[0].client(timeout=10 * PATIENCE) as c:
         c("RPUSH", "jobs", "job")
         with cut_off(nodes):
             c.send("BLPOP", "jobs", 0)
-        c.socket.shutdown(socket.SHUT_WR)
-        elect_leader_again(nodes)
+        with paused(nodes[0]):
+            elect_leader_again(nodes)
+            c.socket.shutdown(socket.SHUT_WR)
         equal(c.read(), [b"jobs", b"job"])
 
 
