@@ -38,7 +38,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost writes of partition {{ $labels.partition }} on their way to a majority"
-          description: "It was paused or cut off while it led. Its clients noticed that only if no leader was found in time: see lost_writes in INFO."
+          description: "It was paused or cut off while it led. The lost_writes counters of its INFO show whether its clients got INDOUBT."
 
       - alert: HoldfastInternalErrors
         expr: increase(holdfast_partition_internal_errors_total[15m]) > 0

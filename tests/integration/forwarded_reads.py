@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
-"""A read that a voter forwards needs no round if that node and the leader are a majority."""
+"""A read that a voter forwards needs no round if that node and the leader are a majority.
+
+The simulation checks that a leader which was replaced gives no old value (tests/sim/failover.cc).
+"""
 
 # also under: tsan
 
-from bystanders import CALM, REPLY_S, logs_replies
-from harness import Server, equal, main, test
-from nodes import cluster, lead_all, others, paused
+from bystanders import CALM, logs_replies
+from harness import Server, main, test
+from nodes import cluster, lead_all, others
 from placed import move, placed, stay
 
 
@@ -51,17 +54,6 @@ def nor_does_a_node_without_a_copy():
     lead_all(nodes[0], 1)
     assert saves_round(nodes[0], nodes[1], "GET", "k")
     assert not saves_round(nodes[0], nodes[3], "GET", "k")
-
-
-@test
-def a_leader_that_wakes_up_replaced_gives_no_old_value():
-    leader, first, second = start(3)
-    with first.client(timeout=REPLY_S) as writer, second.client(timeout=REPLY_S) as reader:
-        writer("SET", "k", "old")
-        with paused(leader):
-            writer("SET", "k", "new")
-            reader.send("GET", "k")
-        equal(reader.read(), b"new")
 
 
 if __name__ == "__main__":

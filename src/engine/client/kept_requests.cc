@@ -40,6 +40,7 @@ bool SplitReplies(Client* client, std::span<KeptRequests::Kept> shared) {
     KeptRequests::Place& place = shared[i].place;
     // The last reply may end with a value, which came after its request was kept.
     const size_t end = i + 1 == shared.size() ? gated->bytes.size() : place.end;
+    CHECK(begin <= end && end <= gated->bytes.size());
     place.slot = SlotOfPart(place.slot, i + 1);
     if (gated->is_muted) client->muted_slots.push_back(place.slot);
     gated->partition->DeliverAt({gated->gate.index, gated->gate.round, place.point},
@@ -72,6 +73,8 @@ void KeptRequests::Keep(const Place& place, Describer describe, size_t bytes) {
 
 void KeptRequests::DropFirst() {
   const Head& head = first();
+  CHECK(count_ > 0 && head.size <= end_ - begin_);
+  CHECK(head.command != nullptr || !described_.empty());
   begin_ += head.size;
   --count_;
   if (head.command != nullptr) return;
@@ -113,6 +116,8 @@ Operation::Description KeptRequests::DescribeFirst(const Client& client) {
 std::vector<KeptRequests::Kept> KeptRequests::TakeAll(const Client& client) {
   std::vector<Kept> all;
   while (!empty()) {
+    CHECK_MSG(all.empty() || all.back().place.slot <= first().place.slot,
+              "kept requests aren't in the order of their replies");
     Kept& one = all.emplace_back(Kept{first().place, std::nullopt});
     if (one.place.slot >= overtaken_before_) one.description = DescribeFirst(client);
     DropFirst();

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "engine/route/forwarding.h"
 #include "partition/run_request.h"
 #include "request/errors.h"
@@ -42,6 +43,7 @@ bool IsConfirmedBySender(Partition& partition, const PeerRequest& request) {
   if (request.origin == 0 || request.asks_notes || request.type != PeerRequestType::kCommand) {
     return false;
   }
+  CHECK_MSG(request.term == partition.leadership().term(), "a sender confirms another term");
   const PeerCommand& one = request.commands[0];
   if (!IsKeyRead(*one.command) || one.command->has(kInternal)) return false;
   // The reply has to show committed entries alone. Nothing is logged of keys in memory, nor of the

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "partition/partition.h"
+#include "raft/membership.h"
 
 namespace holdfast::engine {
 
@@ -13,7 +14,7 @@ namespace holdfast::engine {
 void FormerTerm::NoteMembers() {
   const raft::Membership& members = partition_->replica()->group().membership();
   // What changes the meta group's records also acts outside its log.
-  is_possible_ = !partition_->is_meta() && (members.voters.size() > 1 || !members.outgoing.empty());
+  is_possible_ = !partition_->is_meta() && (members.voters.size() > 1 || raft::IsJoint(members));
 }
 
 void FormerTerm::NoteLastGate(uint64_t client, uint64_t index) {
