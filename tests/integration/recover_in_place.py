@@ -34,11 +34,19 @@ def has_all(nodes: list[Server]) -> None:
             equal(c.pipeline([("GET", key) for key in VALUES]), list(VALUES.values()))
 
 
+def move_wholly(nodes: list[Server], partition: int, voters: list[Server]) -> None:
+    """Also waits for the other nodes to delete their copies, which they do some time after they have left the group."""
+    deleted = f"partition {partition}: lives on other nodes now"
+    before = {each: each.log_text().count(deleted) for each in nodes if each not in voters and partition in copies(each)}
+    move(nodes, partition, voters)
+    wait_for("no other has a copy", lambda: all(each.log_text().count(deleted) > count for each, count in before.items()))
+
+
 def five(**options) -> list[Server]:
     """The first three have partition 0, and the last three partition 1."""
     nodes = ready(stay(placed(size=5, factor=3, partitions=2, even=False, **options)))
-    move(nodes, 0, nodes[:3])
-    move(nodes, 1, nodes[2:])
+    move_wholly(nodes, 0, nodes[:3])
+    move_wholly(nodes, 1, nodes[2:])
     return nodes
 
 
@@ -202,11 +210,7 @@ def lost_nodes_may_have_voted_in_no_group_of_the_survivors():
     *voters, lost = nodes
     wait_for("the last one has no vote in meta", lambda: raft(lost, "meta")["learners"] == "1")
     move(nodes, 0, voters[:1])
-    # A node leaves the group first, and deletes its copy later.
-    deleted = "partition 1: lives on other nodes now"
-    before = {each: each.log_text().count(deleted) for each in voters if 1 in copies(each)}
-    move(nodes, 1, [lost])
-    wait_for("no survivor has a copy", lambda: all(each.log_text().count(deleted) > count for each, count in before.items()))
+    move_wholly(nodes, 1, [lost])
     kill(nodes)
     assert "partition 1: all keys" in recover_in_place(voters, "--missing-from", "empty")
 

@@ -647,6 +647,14 @@ def added_from(reply) -> list[bytes]:
     return [entry[0] for entry in reply[0][1]]
 
 
+def await_ids(client) -> None:
+    """Returns when the readers at the client's node know what their `$` means.
+
+    The node asks for that in a transaction, and so does this. A plain read needs no round, and may be answered sooner.
+    """
+    equal(client.pipeline([("MULTI",), ("EXISTS", "s"), ("EXEC",)]), ["OK", "QUEUED", [1]])
+
+
 @test
 def a_reader_from_the_end_misses_nothing_when_the_leader_goes():
     servers = nodes.cluster(3, partitions=1)
@@ -659,8 +667,7 @@ def a_reader_from_the_end_misses_nothing_when_the_leader_goes():
             reader.send(*waiting)
             with server.client() as client:
                 wait_for("it is on its way", lambda: client.info("clients")["blocked_clients"] == "1")
-        # What the same node sends later arrives later: both know their ids now.
-        equal(writer("XLEN", "s"), 1)
+        await_ids(writer)
         with leader.client() as client:
             nodes.hand_over(client, third)
         wait_for("another leads", lambda: nodes.leader_of(servers) is not leader)
@@ -673,7 +680,7 @@ def a_reader_from_the_end_misses_nothing_when_the_leader_goes():
         reader.send(*waiting)
         with (follower if reader is far else servers[0]).client() as client:
             wait_for("it is on its way", lambda: client.info("clients")["blocked_clients"] == "1")
-            equal(client("XLEN", "s"), 2)
+            await_ids(client)
         leader.kill()
         with nodes.leader_of(nodes.others(servers, leader)).client(timeout=60) as client:
             client("XADD", "s", "3-0", "f", "newer")
