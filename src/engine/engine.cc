@@ -184,7 +184,8 @@ uint64_t Engine::UsedMemory(const CoreState& asking) const {
   for (const auto& core : cores_) {
     keyspace += core.get() == &asking ? core->KeyspaceBytesNow() : core->keyspace_bytes();
   }
-  return startup_memory_ + keyspace + ClientBytes();
+  const uint64_t tracked = counters_.tracked_bytes.load(std::memory_order_relaxed);
+  return startup_memory_ + keyspace + ClientBytes() + tracked;
 }
 
 }  // namespace holdfast::engine

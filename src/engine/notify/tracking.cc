@@ -16,9 +16,17 @@ namespace {
 
 // The channel on which RESP2 clients are told of other clients' keys (REDIRECT).
 constexpr std::string_view kInvalidateChannel = "__redis__:invalidate";
-// Keys that are pushed out at each tick, and for each one that comes in.
+// Keys that are pushed out at each tick, and for each item that comes in.
 constexpr size_t kShrinkPerTick = 1000;
-constexpr size_t kShrinkPerKey = 2;
+constexpr size_t kShrinkPerItem = 2;
+// The same for the items that a sweep looks at. It has to be faster than clients add them.
+constexpr size_t kSweptPerTick = 10'000;
+constexpr size_t kSweptPerItem = 2;
+// The tables may take this part of maxmemory, and these bytes in any case.
+constexpr uint64_t kTrackedPart = 4;
+constexpr uint64_t kLeastTrackedBytes = uint64_t{4} << 20;
+// What a key of the table takes besides its name and its readers, roughly.
+constexpr size_t kEntryOverhead = 112;
 // Keys of tables that were emptied are freed at these rates; a hundred takes 20 us or so.
 constexpr size_t kFreedPerTick = 5000;
 constexpr size_t kFreedPerTurn = 200;
@@ -134,7 +142,7 @@ void Tracking::Disable(Client* client) {
     if (it->second.empty()) prefixes_.erase(it);
   }
   if (tracking->options.broadcast) broadcasting_.fetch_sub(1);
-  // What the table has of it goes when the keys change.
+  needs_sweep_ |= !tracking->options.broadcast;
   CHECK(clients_.erase(client->id) == 1);
   core_->engine().counters().tracking_clients.fetch_sub(1);
 }
@@ -259,6 +267,7 @@ void Tracking::Add(std::string_view key, const Reader& reader) {
     }
     readers.insert(it, reader);
     ++items_;
+    ++added_;
     return;
   }
   auto added = std::make_unique<Entry>();
@@ -269,6 +278,7 @@ void Tracking::Add(std::string_view key, const Reader& reader) {
   table_.emplace(name, added.get());
   entries_.push_back(std::move(added));
   ++items_;
+  name_bytes_ += name.size();
   Interest(name).fetch_add(1);
   core_->engine().counters().tracked_keys.fetch_add(1, std::memory_order_relaxed);
   ++added_;
@@ -285,6 +295,7 @@ void Tracking::Erase(Entry* entry) {
   Interest(entry->key).fetch_sub(1);
   core_->engine().counters().tracked_keys.fetch_sub(1, std::memory_order_relaxed);
   items_ -= entry->readers.size();
+  name_bytes_ -= entry->key.size();
   table_.erase(entry->key);
   const size_t place = entry->place;
   entries_.back()->place = place;
@@ -298,6 +309,7 @@ void Tracking::Clear() {
   for (std::atomic<uint32_t>& bucket : *interest_) bucket.store(0);
   table_ = {};
   items_ = 0;
+  name_bytes_ = 0;
   if (!entries_.empty()) dead_.push_back(std::exchange(entries_, {}));
 }
 
@@ -311,30 +323,71 @@ void Tracking::FreeSome(size_t keys) {
   }
 }
 
+void Tracking::CountBytes() {
+  const size_t bytes = entries_.size() * kEntryOverhead + name_bytes_ + items_ * sizeof(Reader);
+  if (bytes == counted_bytes_) return;
+  core_->engine().counters().tracked_bytes.fetch_add(bytes - counted_bytes_,
+                                                     std::memory_order_relaxed);
+  counted_bytes_ = bytes;
+}
+
+bool Tracking::IsFull() const {
+  const Config& config = core_->config();
+  const NodeCounters& counters = core_->engine().counters();
+  const int64_t most_keys = config.tracking_table_max_keys;
+  const int64_t keys = counters.tracked_keys.load(std::memory_order_relaxed);
+  if (most_keys > 0 && keys > most_keys) return true;
+  if (config.maxmemory_bytes == 0) return false;
+  const uint64_t most_bytes = std::max(config.maxmemory_bytes / kTrackedPart, kLeastTrackedBytes);
+  return counters.tracked_bytes.load(std::memory_order_relaxed) > most_bytes;
+}
+
 void Tracking::Shrink(size_t effort) {
-  const int64_t limit = core_->config().tracking_table_max_keys;
-  const auto full = [this, limit] {
-    return limit > 0 &&
-           core_->engine().counters().tracked_keys.load(std::memory_order_relaxed) > limit;
-  };
-  while (full() && !entries_.empty() && effort > 0) {
+  CountBytes();
+  while (!entries_.empty() && effort > 0 && IsFull()) {
     --effort;
     random_ = random_ * 6364136223846793005 + 1442695040888963407;
     const std::string key = entries_[(random_ >> 32) % entries_.size()]->key;
     TakeForReaders({key, {}, {}});
     if (const auto it = table_.find(key); it != table_.end()) Erase(it->second);
+    CountBytes();
+  }
+}
+
+// It goes backwards, since Erase moves the last entry forwards: no entry can escape it that way.
+void Tracking::Sweep(size_t effort) {
+  if (unswept_ == 0 && needs_sweep_) {
+    needs_sweep_ = false;
+    unswept_ = entries_.size();
+  }
+  unswept_ = std::min(unswept_, entries_.size());
+  const auto is_gone = [this](const Reader& reader) { return !clients_.contains(reader.client); };
+  while (unswept_ > 0 && effort > 0) {
+    --unswept_;
+    Entry* const entry = entries_[unswept_].get();
+    Readers& readers = entry->readers;
+    const size_t before = readers.size();
+    effort -= std::min(effort, before);
+    readers.erase(std::remove_if(readers.begin(), readers.end(), is_gone), readers.end());
+    items_ -= before - readers.size();
+    if (readers.empty()) {
+      Erase(entry);
+    } else if (readers.size() < readers.capacity() / 2) {
+      readers.shrink_to_fit();
+    }
   }
 }
 
 void Tracking::Tick() {
-  if (!entries_.empty()) Shrink(kShrinkPerTick);
+  Sweep(kSweptPerTick);
+  Shrink(kShrinkPerTick);
   FreeSome(kFreedPerTick);
 }
 
 // ---- Changes
 
-// Whether there is nothing to do. When no client tracks any more, the table may still have keys,
-// which leave it as they change.
+// Whether there is nothing to do. When no client tracks any more, the table may still have keys
+// until they are swept out.
 bool Tracking::IsIdle() const {
   return core_->engine().counters().tracking_clients.load() == 0 &&
          core_->engine().counters().tracked_keys.load() == 0;
@@ -483,7 +536,11 @@ void Tracking::PushLate(Client* client) {
 
 void Tracking::TurnEnd() {
   // Not as keys are added, when replies are being written.
-  if (added_ > 0) Shrink(kShrinkPerKey * std::exchange(added_, 0));
+  if (added_ > 0) {
+    const size_t added = std::exchange(added_, 0);
+    Sweep(kSweptPerItem * added);
+    Shrink(kShrinkPerItem * added);
+  }
   if (!dead_.empty()) FreeSome(kFreedPerTurn);
   for (auto it = late_.begin(); it != late_.end();) {
     Client* client = core_->FindClient(it->first);

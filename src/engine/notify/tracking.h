@@ -32,8 +32,9 @@
 // node knows the client's own changes, whichever way they went. A client whose write was answered
 // INDOUBT has to forget the key itself.
 //
-// The keys of the table are bounded by tracking-table-max-keys for all cores of the node together;
-// one that is pushed out is told as changed. Databases aren't told apart, as in Redis.
+// The tables of all cores together have tracking-table-max-keys keys at most. Their bytes count for
+// maxmemory, and may take a quarter of it. A key that is pushed out is told as changed. Clients
+// that track no longer are swept out little by little. Databases aren't told apart, as in Redis.
 //
 // Loop thread of the owning core only, unless a function says otherwise.
 #pragma once
@@ -180,8 +181,14 @@ class Tracking final : public CommitListener {
   void Erase(Entry* entry);
   void Clear();
   std::atomic<uint32_t>& Interest(std::string_view key);
+  // Brings this core's part of NodeCounters::tracked_bytes up to date.
+  void CountBytes();
+  // Whether the node's tables are beyond one of their bounds, as of the last CountBytes.
+  bool IsFull() const;
   // Brings the table towards its bounds, by at most `effort` keys.
   void Shrink(size_t effort);
+  // Removes readers that track no longer. Looks at about `effort` items.
+  void Sweep(size_t effort);
   void Queue(std::string_view key, const ChangePosition& position, const data::Author& author);
   // Hands `queued_` to the cores of this node, and empties it.
   void Distribute();
@@ -211,7 +218,11 @@ class Tracking final : public CommitListener {
   std::vector<std::unique_ptr<Entry>> entries_;            // all of table_, in no order
   std::vector<std::vector<std::unique_ptr<Entry>>> dead_;  // freed little by little
   size_t items_ = 0;
-  size_t added_ = 0;                                                   // keys, in this turn
+  size_t name_bytes_ = 0;     // of the keys in table_
+  size_t counted_bytes_ = 0;  // see CountBytes
+  size_t added_ = 0;          // items, in this turn
+  size_t unswept_ = 0;        // the present sweep has yet to visit so many at the front of entries_
+  bool needs_sweep_ = false;  // a client has stopped tracking since that sweep began
   std::map<std::string, std::vector<Client*>, std::less<>> prefixes_;  // of broadcasting clients
   uint64_t random_ = 0x9e3779b97f4a7c15;
   std::vector<Changes> queued_;  // by core; during OnCommitted

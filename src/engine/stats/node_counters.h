@@ -13,6 +13,7 @@ struct NodeCounters {
   std::atomic<int64_t> throttled_clients{0};     // that have taken more than their users may
   std::atomic<int64_t> tracking_clients{0};      // in CLIENT TRACKING
   std::atomic<int64_t> tracked_keys{0};          // that they have read (engine/notify/tracking.h)
+  std::atomic<uint64_t> tracked_bytes{0};        // of the tables with these keys
   std::atomic<int64_t> history_feeds{0};         // history/readers.h
   std::atomic<int64_t> history_feeds_behind{0};  // that rest, or read from the stores
   std::atomic<uint64_t> http_rejected{0};        // connections for which the HTTP port had no room
