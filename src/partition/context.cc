@@ -335,6 +335,11 @@ uint64_t ExecContext::most_changes() const {
   return caller.from_source ? kMostRequestChanges : config().request_changes_limit_bytes;
 }
 
+uint64_t ExecContext::most_reply_bytes() const {
+  if (script() != nullptr || caller.from_source) return kMaxRepeatedBytes;
+  return std::min(kMaxRepeatedBytes, config().MostReplyBytes() + kFreeOutputBytes);
+}
+
 void ExecContext::CheckChanges(const data::ElementChanges& changes) const {
   if (changes.bytes().size() > most_changes()) throw Failure{kTooManyChanges};
 }

@@ -135,6 +135,9 @@ class ExecContext {
   const Config& config() const;
   // How many bytes a request may write in a partition. A Redis that is followed has done so.
   uint64_t most_changes() const;
+  // How long a reply may get before it is given up: as long as its client may have it waiting, and
+  // kMaxRepeatedBytes at most. A script and a Redis that is followed are no such clients.
+  uint64_t most_reply_bytes() const;
   // Ends the command with the error of that limit when changes that it is collecting are beyond it.
   // For commands whose changes may be far larger than their arguments and what is stored.
   void CheckChanges(const data::ElementChanges& changes) const;

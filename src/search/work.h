@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/fields.h"
 
@@ -28,8 +29,11 @@ inline std::string Shown(std::string_view word) { return std::string(word.substr
   throw Error{"ERR Holdfast doesn't support " + Shown(what)};
 }
 
+inline constexpr size_t kMostReplyBytes = size_t{128} << 20;
+
+// For what a reply is made of. The reply itself has Work::HoldReply.
 inline void CheckReplyBytes(size_t bytes) {
-  if (bytes <= size_t{128} << 20) return;
+  if (bytes <= kMostReplyBytes) return;
   throw Error{
       "ERR the reply of a search may have 128 MB at most: ask for fewer fields with RETURN or "
       "LOAD, or lower LIMIT and its offset"};
@@ -53,7 +57,10 @@ inline constexpr uint64_t kStepsAtOnce = 4096;
 class Work {
  public:
   // `look` gets the steps so far, every few hundred. It may let other requests run, and throw.
-  explicit Work(absl::FunctionRef<void(uint64_t steps)> look) : look_(look) {}
+  // `most_reply_bytes`: what the client may have waiting.
+  explicit Work(absl::FunctionRef<void(uint64_t steps)> look,
+                size_t most_reply_bytes = kMostReplyBytes)
+      : look_(look), most_reply_bytes_(most_reply_bytes) {}
   ~Work() {
     if (reserved_ > 0) reserved_by_all_ -= reserved_;
   }
@@ -80,6 +87,23 @@ class Work {
     if ((held_ += bytes) > reserved_ + kUnreservedBytes) Reserve();
   }
   void Free(size_t bytes) { held_ -= bytes; }
+  // A part for another node, or the rows of a cursor, have so many bytes by now. The client gets
+  // only some of these at a time.
+  void HoldOutput(size_t bytes) {
+    CheckReplyBytes(bytes);
+    if (bytes <= output_bytes_) return;
+    Hold(bytes - output_bytes_);
+    output_bytes_ = bytes;
+  }
+  // The same for the client's reply, which has at least so many bytes.
+  void HoldReply(size_t bytes) {
+    HoldOutput(bytes);
+    if (bytes <= most_reply_bytes_) return;
+    throw Error{
+        "ERR the reply would be longer than client-output-buffer-limit, or this server, allows: "
+        "ask "
+        "for fewer fields with RETURN or LOAD, or lower LIMIT"};
+  }
 
  private:
   static constexpr uint64_t kStepsPerLook = 256;
@@ -98,7 +122,9 @@ class Work {
 
   static inline std::atomic<size_t> reserved_by_all_ = 0;
   const absl::FunctionRef<void(uint64_t steps)> look_;
+  const size_t most_reply_bytes_;
   size_t held_ = 0;
+  size_t output_bytes_ = 0;  // a part of held_
   size_t reserved_ = 0;
   uint64_t steps_ = 0;
   uint64_t next_look_ = kStepsPerLook;

@@ -21,7 +21,7 @@ namespace {
 // ---- In the partition
 
 Call::Call(engine::ExecContext& context, Handler reader)
-    : ReadCall(context.command, context.args, context.reply,
+    : ReadCall(context.command, context.args, context.reply, context.most_reply_bytes(),
                [this](uint64_t steps) { GiveWay(steps); }),
       ctx(context),
       reader_(reader) {}
@@ -74,12 +74,13 @@ ReadCall::Found ReadCall::Found::In(const engine::Key& key) {
 }
 
 ReadCall::ReadCall(const engine::Command& command, engine::Args the_args, resp::Writer& writer,
-                   std::function<void(uint64_t steps)> give_way)
+                   size_t most_reply_bytes, std::function<void(uint64_t steps)> give_way)
     : args(the_args),
       reply(writer),
       work(std::move(give_way)),
       reply_begin_(writer.Mark()),
-      command_(command) {}
+      command_(command),
+      most_reply_bytes_(most_reply_bytes) {}
 
 void ReadCall::CheckMostArguments(size_t most) const {
   if (args.size() <= most) return;
@@ -98,7 +99,9 @@ const Content* ReadCall::Accept(Found found) {
 }
 
 void ReadCall::CheckReply(size_t more) const {
-  if (reply.Mark() - reply_begin_ + more <= engine::ExecContext::kMaxRepeatedBytes) return;
+  if (reply.Mark() - reply_begin_ + more <= most_reply_bytes_) return;
+  if (most_reply_bytes_ < engine::ExecContext::kMaxRepeatedBytes)
+    ThrowCommon(engine::kReplyTooLong);
   throw Error{"the reply of a JSON command may have 128 MB at most: ask for less at a time"};
 }
 

@@ -61,9 +61,9 @@ class ReadCall {
   void ReplyEach(const Path& path, const Matches& matches, absl::FunctionRef<void(Value)> write);
 
  protected:
-  // `give_way`: see Work.
+  // `most_reply_bytes`: see ExecContext. `give_way`: see Work.
   ReadCall(const engine::Command& command, engine::Args the_args, resp::Writer& writer,
-           std::function<void(uint64_t steps)> give_way);
+           size_t most_reply_bytes, std::function<void(uint64_t steps)> give_way);
   ~ReadCall() = default;
 
   // Refuses another type, and allows the work for a document.
@@ -75,6 +75,7 @@ class ReadCall {
   virtual Found LookUp(std::string_view name) = 0;
 
   const engine::Command& command_;
+  const size_t most_reply_bytes_;
 };
 
 // A command that runs in its partition.

@@ -41,6 +41,7 @@ struct KeptRead {
 
   const engine::Command* command;
   engine::OwnedArgs args;
+  size_t most_reply_bytes;
   absl::flat_hash_map<std::string_view, Key> keys = {};  // the names are in `args`
   std::vector<engine::HeldCharge> charges = {};
 };
@@ -48,7 +49,8 @@ struct KeptRead {
 class DeferredCall final : public ReadCall {
  public:
   DeferredCall(const KeptRead& kept, resp::Writer& writer, absl::FunctionRef<bool()> give_way)
-      : ReadCall(*kept.command, kept.args.args(), writer, [give_way](uint64_t) { give_way(); }),
+      : ReadCall(*kept.command, kept.args.args(), writer, kept.most_reply_bytes,
+                 [give_way](uint64_t) { give_way(); }),
         kept_(kept) {}
 
   void Answer(Handler handler) {
@@ -75,7 +77,7 @@ bool DeferRead(engine::ExecContext& ctx, ReadCall::Handler handler, size_t looke
   std::vector<int> positions;
   CHECK(engine::FindKeys(ctx.command, ctx.args, &positions));
   if (positions.size() > kMostKeptKeys) return false;
-  KeptRead kept{&ctx.command, engine::OwnedArgs(ctx.args)};
+  KeptRead kept{&ctx.command, engine::OwnedArgs(ctx.args), ctx.most_reply_bytes()};
   // One read always has room, or a large document could never be read this way.
   const size_t most_bytes = kept_bytes == 0 ? SIZE_MAX : MostKeptBytes(ctx.config());
   const auto has_room = [&](size_t bytes) {

@@ -56,7 +56,7 @@ class Pipeline::Collector {
       complete(item);
       AppendValues(part, item->record.values, &work_);
       AppendFields(part, std::pair(item->record.number, item->record.name));
-      CheckReplyBytes(part->size());
+      work_.HoldOutput(part->size());
     });
   }
 
@@ -194,6 +194,7 @@ void Pipeline::LoadContent(Item* item, bool shown_only) {
                : opened.emplace(schema, item->index->ValueOf(*item->segment, item->row));
   };
   size_t bytes = 0;
+  size_t shown_bytes = 0;
   for (const Load& load : plan_.loads) {
     if (load.kind < Load::Kind::kName || (load.kind >= Load::Kind::kText) != shown_only) continue;
     Value& value = item->record.values[load.slot];
@@ -226,6 +227,10 @@ void Pipeline::LoadContent(Item* item, bool shown_only) {
     if (load.kind == Load::Kind::kFoldedValue && value.text() != nullptr)
       value = Value(Folded(*value.text()));
     CheckReplyBytes(bytes += value.MemoryBytes());
+    if (shown_only && value.text() != nullptr) {
+      shown_bytes += value.text()->size();
+      work_.HoldReply(shown_bytes);
+    }
   }
   if (opened.has_value()) work_.Add(opened->steps());
 }

@@ -47,7 +47,7 @@ void WriteAllRows(Pipeline* pipeline, resp::Writer& reply, Work* work) {
   size_t count = 0;
   const uint64_t total = pipeline->Finish([&](std::span<const Value> row) {
     WriteRow(row, writer, work);
-    CheckReplyBytes(rows.size());
+    work->HoldReply(rows.size());
     ++count;
   });
   WriteResults(total, count, 1, reply, [&] { reply.Raw(rows); });
@@ -117,7 +117,7 @@ void MergeAggregation(const Merger& merger) {
     if (bytes.size() > kMostPageBytes)
       throw Error{"ERR a row of a cursor may have 4 MB at most: load less, or drop WITHCURSOR"};
     AppendLengthPrefixed(&cursor.rows, bytes);
-    CheckReplyBytes(cursor.rows.size());
+    merger.work->HoldOutput(cursor.rows.size());
   });
   WriteNextPage(&cursor, merger.reply, merger.work);
   merger.reply.Integer(

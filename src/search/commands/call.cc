@@ -204,14 +204,15 @@ void Call::Answer(Snapshot snapshot, Read read) {
     if (IsOutOfTime()) ThrowTimeout(LimitMs(ctx.gives_way()));
   };
   try {
-    Work work(look);
+    Work work(look, ctx.most_reply_bytes());
     return read(snapshot, ctx.reply, &work);
   } catch (const Defers&) {
     ctx.reply.out()->resize(reply_begin_);
   }
   ctx.Defer([kept = std::move(snapshot), read = std::move(read), began_ms = began_ms_,
-             limit_ms = LimitMs(/*gives_way=*/true), &clock = ctx.partition().host()->clock()](
-                resp::Writer& reply, absl::FunctionRef<bool()> give_way) mutable {
+             most_reply_bytes = ctx.most_reply_bytes(), limit_ms = LimitMs(/*gives_way=*/true),
+             &clock = ctx.partition().host()->clock()](resp::Writer& reply,
+                                                       absl::FunctionRef<bool()> give_way) mutable {
     const auto look_later = [&](uint64_t) {
       if (!give_way()) return;
       kept.CheckIntact();
@@ -219,7 +220,7 @@ void Call::Answer(Snapshot snapshot, Read read) {
     };
     try {
       kept.CheckIntact();
-      Work work(look_later);
+      Work work(look_later, most_reply_bytes);
       read(kept, reply, &work);
     } catch (const Error& error) {
       std::string().swap(*reply.out());

@@ -17,7 +17,7 @@ void WriteContent(const SearchRequest& request, const Hit& hit, resp::Writer& re
   const size_t begin = reply.Mark();
   size_t count = 0;
   const auto write = [&](std::string_view name, std::string_view value) {
-    CheckReplyBytes(reply.Mark() - begin + name.size() + value.size());
+    work->HoldReply(reply.Mark() - begin + name.size() + value.size());
     reply.Bulk(name);
     reply.Bulk(value);
     ++count;

@@ -65,7 +65,7 @@ void WritePart(std::string part, const SearchRequest& request, const Found& foun
     resp::Writer result(&one.result, reply.protocol());
     WriteResult(request, hit, result, work);
     AppendFields(&part, one);
-    CheckReplyBytes(part.size());
+    work->HoldOutput(part.size());
   }
   reply.Bulk(part);
 }
@@ -96,7 +96,7 @@ void MergePages(const Merger& merger) {
                  for (PartHit& hit : page) {
                    merger.work->Step(hit.result.size() / 4);
                    merger.reply.Raw(std::exchange(hit.result, {}));
-                   CheckReplyBytes(merger.reply.Mark());
+                   merger.work->HoldReply(merger.reply.Mark());
                  }
                });
 }
@@ -107,7 +107,7 @@ void WritePage(const SearchRequest& request, const Found& found, resp::Writer& r
   WriteResults(found.total, page.size(), ResultWidth(request), reply, [&] {
     for (const Hit& hit : page) {
       WriteResult(request, hit, reply, work);
-      CheckReplyBytes(reply.Mark() - begin);
+      work->HoldReply(reply.Mark() - begin);
     }
   });
 }
@@ -172,7 +172,7 @@ void WriteTags(std::vector<std::deque<std::string_view>> lists, std::string part
       if (list.front() == tag) list.pop_front();
     }
     part.empty() ? reply.Bulk(tag) : AppendLengthPrefixed(&part, tag);
-    CheckReplyBytes(reply.Mark() - begin + part.size());
+    part.empty() ? work->HoldReply(reply.Mark() - begin) : work->HoldOutput(part.size());
     work->Step(tag.size() + 16 * lists.size());
   }
   part.empty() ? reply.SetAt(begin, count) : reply.Bulk(part);
