@@ -470,7 +470,7 @@ void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
   }
   map_ = std::move(map);
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) IndexHistories(i, revision);
-  DefineIndexes();
+  DefineIndexes(/*by_command=*/revision != 0);
   CountUsedDatabases();
   cold_keys_ = 0;
   for (const auto& database : databases_) cold_keys_ += database->Total(&Tally::cold_keys);
@@ -517,14 +517,16 @@ void Keyspace::IndexHistories(uint32_t logical, uint64_t revision) {
   }
 }
 
-void Keyspace::DefineIndexes() {
+void Keyspace::DefineIndexes(bool by_command) {
   if (options_.make_index == nullptr) return;
   has_indexes_ = map_.HasIndexes();
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) {
     std::unique_ptr<Indexes>& indexes = databases_[i]->indexes;
     if (indexes == nullptr && map_.indexes[i].empty()) continue;
     if (indexes == nullptr) indexes = std::make_unique<Indexes>();
-    for (auto& dropped : indexes->Define(*databases_[i], map_.indexes[i], options_.make_index)) {
+    std::vector<std::unique_ptr<Index>> gone =
+        indexes->Define(*databases_[i], map_.indexes[i], options_.make_index, by_command);
+    for (std::unique_ptr<Index>& dropped : gone) {
       if (options_.retire_index) options_.retire_index(std::move(dropped));
     }
     if (map_.indexes[i].empty()) indexes.reset();
@@ -539,7 +541,7 @@ void Keyspace::EmptyDatabasesInMemory() {
     database->in_memory = true;
     if (options_.retire) options_.retire(std::move(old));
   }
-  DefineIndexes();
+  DefineIndexes(/*by_command=*/false);
 }
 
 Object* Keyspace::Apply(const Effect& effect, Object* existing) {

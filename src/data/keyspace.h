@@ -268,8 +268,8 @@ class Keyspace {
   void Discard(Object* object);
   // Gives a database the indexes that the map names, and takes the others.
   void IndexHistories(uint32_t logical, uint64_t revision);
-  // The same for the search indexes of all databases.
-  void DefineIndexes();
+  // The same for the search indexes of all databases. `by_command`: see Index::is_new.
+  void DefineIndexes(bool by_command);
   std::unique_ptr<Database> NewDatabase(uint32_t physical) const;
   void CountUsedDatabases();
   Status CheckDatabases(std::string_view encoded) const;

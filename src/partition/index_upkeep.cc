@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/log.h"
+#include "config/redact.h"
 #include "data/index/indexes.h"
 #include "partition/partition.h"
 
@@ -25,11 +27,6 @@ constexpr int64_t kReservedMs = 5;
 constexpr uint64_t kCostOfSkipping = 1;
 constexpr uint64_t kCostOfDeleting = 40;
 constexpr uint64_t kMostCost = kFewKeys * kCostOfDeleting;
-
-// Whether the index is so far behind that a search has to wait for the upkeep.
-bool IsLate(const data::Index& index) {
-  return index.backlog() > index.recent_keys + kFewKeys || !index.ColdKeys(1).empty();
-}
 
 // Indexes pending keys for up to 10 ms, and returns whether all are done. If not, requests leave
 // the index alone for 10 ms, so that other clients get the core.
@@ -126,10 +123,14 @@ void IndexUpkeep::Work() {
     const int64_t until_ns = clock.MonotonicNs() + kBacklogSliceNs;
     for (data::Index* const index : behind) {
       if (index->is_pinned()) continue;
-      CatchUpUntil(*index, UINT64_MAX, clock, until_ns);
-      goes_on |= index->backlog() > 0;
       const bool leads = partition_->ready();
-      if (leads) LoadColdKeys(database, *index);
+      if (IsPaused(*index)) {
+        LogPause(*index);
+      } else {
+        CatchUpUntil(*index, UINT64_MAX, clock, until_ns);
+        goes_on |= index->backlog() > 0;
+        if (leads) LoadColdKeys(database, *index);
+      }
       if (!leads || !IsLate(*index)) {
         index->late_since_ms = 0;
       } else if (index->late_since_ms == 0) {
@@ -144,6 +145,25 @@ void IndexUpkeep::Work() {
     partition_->queue().Run();
   }
   if (goes_on) Schedule();
+}
+
+bool IndexUpkeep::IsPaused(const data::Index& index) const {
+  const Config& config = host_->config();
+  if (!index.is_new || config.maxmemory_bytes == 0) return false;
+  // The keys of a Redis that is followed are taken regardless of maxmemory, too.
+  if (partition_->keyspace().has_source()) return false;
+  // Eviction makes room only now and then, and only when memory is above the limit.
+  const uint64_t margin = config.Evicts() ? config.maxmemory_bytes / 10 : 0;
+  return host_->UsedMemory() > config.maxmemory_bytes + margin;
+}
+
+void IndexUpkeep::LogPause(data::Index& index) const {
+  if (index.has_logged_pause) return;
+  index.has_logged_pause = true;
+  std::string name;
+  AppendQuoted(index.definition.name, &name);
+  LogWarning("partition {}: the build of index {} waits, since memory is above maxmemory",
+             partition_->id(), name);
 }
 
 void IndexUpkeep::LoadColdKeys(const data::Database& database, const data::Index& index) {
@@ -163,6 +183,11 @@ void IndexUpkeep::LoadColdKeys(const data::Database& database, const data::Index
 }
 
 // ---- Searches
+
+bool IndexUpkeep::IsLate(const data::Index& index) const {
+  if (index.backlog() > index.recent_keys + kFewKeys || !index.ColdKeys(1).empty()) return true;
+  return index.backlog() > 0 && IsPaused(index);
+}
 
 bool IndexUpkeep::IsOverdue(const data::Index& index) const {
   return index.late_since_ms != 0 && IsLate(index) &&

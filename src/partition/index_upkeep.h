@@ -3,7 +3,7 @@
 //
 // The work runs between requests, in the turn after the writes, while their entry is on its way to
 // the disk. It does as many keys as were written, so that writers can't outrun it, and then a short
-// slice of any older backlog.
+// slice of any older backlog. The build of a new index gets no slice while memory is full.
 //
 // A part of its partition, on that one's thread.
 #pragma once
@@ -40,6 +40,8 @@ class IndexUpkeep {
   bool MustWait(std::span<const Request> requests) const;
   // Whether searches have had to wait for longer than cluster-retry-timeout. They are refused then.
   bool IsOverdue(const data::Index& index) const;
+  // Whether the index is new, and its build waits for memory.
+  bool IsPaused(const data::Index& index) const;
   // Whether the search would have to delete expired keys or fields.
   bool FindsDueKeys(const Request& request) const;
   // The names of the index's keys that have expired, or have fields that did; some perhaps twice.
@@ -49,7 +51,10 @@ class IndexUpkeep {
  private:
   // `writes_first`: the request may change keys before it searches.
   bool MustWaitFor(const data::Database& database, data::Index& index, bool writes_first) const;
+  // Whether the index is so far behind that a search has to wait for the upkeep.
+  bool IsLate(const data::Index& index) const;
   void Work();
+  void LogPause(data::Index& index) const;
   void LoadColdKeys(const data::Database& database, const data::Index& index);
 
   Partition* const partition_;

@@ -15,7 +15,7 @@ bool Index::Covers(const Object& object) const {
 
 std::vector<std::unique_ptr<Index>> Indexes::Define(const Database& database,
                                                     const IndexDefinitions& definitions,
-                                                    MakeIndex make) {
+                                                    MakeIndex make, bool by_command) {
   std::vector<std::unique_ptr<Index>> old = std::move(all_);
   *this = Indexes();
   std::set<size_t> sizes;
@@ -27,6 +27,7 @@ std::vector<std::unique_ptr<Index>> Indexes::Define(const Database& database,
     all_.push_back(same == old.end() ? make(database, definition) : std::move(*same));
     Index* const index = all_.back().get();
     index->definition = definition;
+    if (same == old.end()) index->is_new = by_command && database.table.size() > 0;
     by_name_[index->definition.name] = index;
     for (const std::string& alias : index->definition.aliases) by_name_[alias] = index;
     for (const std::string& prefix : index->prefixes()) {
@@ -79,6 +80,7 @@ void Indexes::TakeSide(Indexes* from, size_t side) {
   CHECK_MSG(all_.size() == from->all_.size(), "keys move between databases with other indexes");
   for (size_t i = 0; i < all_.size(); ++i) {
     all_[i]->TakeSide(from->all_[i].get(), side);
+    all_[i]->is_new |= from->all_[i]->is_new;
     List(all_[i].get());
     from->List(from->all_[i].get());
   }
@@ -111,6 +113,7 @@ void Indexes::Recount() {
     index->counted_bytes_ = index->MemoryBytes();
     bytes_ += index->counted_bytes_;
     index->is_listed_ = index->backlog() > 0 || !index->ColdKeys(1).empty();
+    if (!index->is_listed_) index->is_new = false;
   }
   std::erase_if(behind_, [](const Index* index) { return !index->is_listed_; });
   if (!behind_.empty()) std::rotate(behind_.begin(), behind_.begin() + 1, behind_.end());

@@ -51,6 +51,10 @@ class Index {
   virtual void CheckInvariants() const = 0;
 
   IndexDefinition definition;
+  // A command has made it, and it has never been complete. One that is built again, as at a start,
+  // isn't new: it may have served searches before.
+  bool is_new = false;
+  bool has_logged_pause = false;  // see IndexUpkeep::IsPaused
   // The keys that became pending since the last upkeep, while it wasn't pinned.
   uint64_t recent_keys = 0;
   // The following times are monotonic, and 0 while they don't apply.
@@ -70,8 +74,10 @@ class Index {
 class Indexes {
  public:
   // Keeps the indexes whose words are unchanged, makes the others, and returns those that are gone.
+  // `by_command`: see Index::is_new.
   std::vector<std::unique_ptr<Index>> Define(const Database& database,
-                                             const IndexDefinitions& definitions, MakeIndex make);
+                                             const IndexDefinitions& definitions, MakeIndex make,
+                                             bool by_command);
 
   // By its name or an alias; null: there is none.
   Index* Find(std::string_view name) const;

@@ -22,6 +22,8 @@ constexpr int64_t kUsualLimitMs = 60'000;
 
 constexpr std::string_view kStillIndexing =
     "TRYAGAIN the index is still being built; nothing was applied";
+constexpr std::string_view kBuildIsPaused =
+    "OOM the index can't be built within 'maxmemory': make room, or drop the index";
 
 struct Defers {};
 
@@ -121,7 +123,17 @@ bool Call::IsOverdue() const {
   });
 }
 
+bool Call::IsPaused() const {
+  return std::ranges::any_of(partitions, [this](engine::Partition* partition) {
+    return partition->indexes().IsPaused(*IndexIn(*partition, ctx.db(), args[1]));
+  });
+}
+
 void Call::ThrowBehind(const Index& index) const {
+  if (IsPaused()) {
+    if (ctx.caller.in_transaction) ctx.Fail(kBuildIsPaused);
+    throw Error{std::string(kBuildIsPaused)};
+  }
   if (ctx.caller.in_transaction) ctx.Fail(kStillIndexing);
   throw Error{"TRYAGAIN the index is still being built, and " +
               std::to_string(static_cast<int>(index.Progress() * 100)) + " % are done"};
@@ -167,6 +179,7 @@ std::optional<Snapshot> Call::Select(Selection* selection) {
 void Call::CatchUp(engine::Partition& partition, Index& index, Snapshot* snapshot) {
   if (partition.indexes().IsOverdue(index) && !ctx.caller.from_source) ThrowBehind(index);
   const auto look = [&](uint64_t steps) {
+    if (partition.indexes().IsPaused(index) && !ctx.caller.from_source) ThrowBehind(index);
     if (steps < kStepsAtOnce || (ctx.MayDefer() && !IsOutOfTime())) return;
     if (AskForTime()) ctx.GiveWay(steps);
     if (IsOutOfTime()) ThrowBehind(index);

@@ -41,6 +41,8 @@ class Call {
 
   // Whether the index args[1] is so far behind that TakeSnapshot would fail.
   bool IsOverdue() const;
+  // Whether its build waits for memory in one of the partitions.
+  bool IsPaused() const;
   // Brings the index args[1] up to date in all partitions. REQUIRES: it exists.
   Snapshot TakeSnapshot();
   // The same for a query, which loses the expired keys. Nullopt: the command is over, since it has

@@ -41,6 +41,9 @@ struct Figures {
   uint64_t percent_indexed = 100;  // of the slowest
   std::vector<uint64_t> searches;  // by dialect
   std::vector<Failures> failures;  // by field
+  // The build waits for memory. In a part this follows the other fields, and only if it is true:
+  // releases up to 0.4.0 neither write nor read it.
+  bool is_paused = false;
 
   void Add(const Figures& more) {
     keys += more.keys;
@@ -238,6 +241,7 @@ void WriteInfo(const data::IndexDefinition& definition, const Schema& schema,
     map.End();
   }
   info.List("aliases", definition.aliases);
+  if (figures.is_paused) info["paused"].Simple("maxmemory");
   info.End();
 }
 
@@ -248,10 +252,12 @@ void Info(Call& call) {
   for (const engine::Partition* const partition : call.partitions) {
     figures.Add(FiguresOf(*IndexIn(*partition, call.ctx.db(), call.args[1]), visible));
   }
+  figures.is_paused = call.IsPaused();
   if (call.IsPart()) {
     std::string part = BeginPart(index.definition);
     AppendFields(&part, index.definition);
     AppendFields(&part, figures);
+    if (figures.is_paused) AppendFields(&part, figures.is_paused);
     return call.ctx.reply.Bulk(part);
   }
   call.ctx.reply.ByProtocol(
@@ -264,6 +270,7 @@ void MergeInfo(const Merger& merger) {
   for (ByteReader& part : merger.parts) {
     definition = TakeFromPart<data::IndexDefinition>(&part);
     figures.Add(TakeFromPart<Figures>(&part));
+    if (!part.empty()) figures.is_paused |= TakeFromPart<bool>(&part);
   }
   const Schema schema(definition.words);
   figures.failures.resize(schema.fields.size());
