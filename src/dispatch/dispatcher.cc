@@ -174,6 +174,16 @@ bool NotePartition(Client* client, const Destination& where) {
   return true;
 }
 
+// Whether a transaction that needs memory can't get it. Eviction makes room for its queue, unless
+// that alone is larger than maxmemory.
+bool LacksMemoryToQueue(const Client& client) {
+  constexpr uint64_t kSmallQueueBytes = uint64_t{1} << 20;
+  const Config& config = client.core->config();
+  if (config.maxmemory_bytes == 0) return false;
+  if (!config.Evicts()) return client.core->UsedMemory() > config.maxmemory_bytes;
+  return client.queued_bytes > std::max(config.maxmemory_bytes, kSmallQueueBytes);
+}
+
 void Queue(Client* client, const Command& command, Args args, const Destination& where) {
   if (command.has(kNoMulti)) {
     Reject(client, &command, "ERR Command not allowed inside a transaction");
@@ -186,8 +196,7 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
   }
   const Config& config = client->core->config();
   // With ONCE it may have been done before, which only EXEC finds out.
-  if (command.has(kDenyOom) && !runs_once && config.maxmemory_bytes != 0 && !config.Evicts() &&
-      client->core->UsedMemory() > config.maxmemory_bytes) {
+  if (command.has(kDenyOom) && !runs_once && LacksMemoryToQueue(*client)) {
     Reject(client, &command, kOutOfMemory);
     return;
   }

@@ -31,6 +31,11 @@ bool NeedsLog(const data::Meta& meta) {
          meta.expire_at_ms < 0;
 }
 
+bool IsFarAboveMaxmemory(const PartitionHost& host) {
+  const uint64_t limit = host.config().maxmemory_bytes;
+  return limit != 0 && host.UsedMemory() / 2 > limit;
+}
+
 }  // namespace
 
 void WriteInVain(InVain in_vain, resp::Writer* writer) {
@@ -353,6 +358,12 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   const bool logs = !key->database->in_memory;
   // MOVE and COPY may bring what no command makes there.
   if (!logs && NeedsLog(effect->meta)) throw Failure{kNotInMemory};
+  // No key is evicted while a request runs. Small ones pass, whatever has filled the memory.
+  constexpr size_t kSmallGrowthBytes = size_t{1} << 20;
+  if (!logs && partition_->unlogged_.growth() > kSmallGrowthBytes && !caller.from_source &&
+      IsFarAboveMaxmemory(*partition_->host())) {
+    throw Failure{kFarAboveMaxmemory};
+  }
   if (!key->database->histories.empty()) CheckHistory(*effect, *key);
   if (local_txn_ != nullptr) local_txn_->Change(logs);
   // What happens as a request begins to wait serves nobody (partition/wait/served_requests.h).

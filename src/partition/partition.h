@@ -436,7 +436,8 @@ class Partition : public replica::StateMachine {
               const std::shared_ptr<std::string>* buffer = nullptr);
   // Whether the request that runs may change so much more, and no more than `most` bytes in all.
   bool HasRoom(const data::Effect& effect, uint64_t most) const {
-    return batch_.HasRoom(effect, begin_.effects, most - std::min(most, unlogged_.bytes()));
+    const uint64_t unlogged = unlogged_.bytes() + unlogged_.growth();
+    return batch_.HasRoom(effect, begin_.effects, most - std::min(most, unlogged));
   }
   // Whether there are changes that are neither proposed nor answered.
   bool has_open_changes() const { return !batch_.empty() || !unlogged_.empty(); }

@@ -11,6 +11,7 @@ data::Object* Partition::EmitUnlogged(const data::Effect& effect, data::Object* 
                                       const data::Author& author) {
   CHECK_MSG(leadership_.leads(), "an effect of a follower");
   if (author != data::Author()) waits_.NoteAuthor(author);
+  const bool is_first = unlogged_.empty();
   unlogged_.Add(effect);
   if (effect.kind == data::EffectKind::kCopy) {
     // The source loses its elements, also when the request fails before it deletes that key.
@@ -19,7 +20,14 @@ data::Object* Partition::EmitUnlogged(const data::Effect& effect, data::Object* 
     source.hash = keyspace_->Hash(source.key).hash;
     unlogged_.Add(source);
   }
-  return keyspace_->Apply(effect, existing);
+  // Most requests make one change, which needs no account.
+  if (is_first) return keyspace_->Apply(effect, existing);
+  const data::Database& database = *keyspace_->Physical(effect.database);
+  const auto before = static_cast<int64_t>(database.Total(&data::Tally::object_bytes));
+  data::Object* const object = keyspace_->Apply(effect, existing);
+  const auto after = static_cast<int64_t>(database.Total(&data::Tally::object_bytes));
+  unlogged_.AddGrowth(after - before);
+  return object;
 }
 
 bool Partition::EndUnlogged(const Outcome& outcome) {

@@ -4,6 +4,7 @@
 // Loop thread of the partition's core only.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -19,11 +20,14 @@ class UnloggedKeys {
  public:
   bool empty() const { return keys_.empty(); }
   size_t bytes() const { return names_.size() + keys_.size() * sizeof(Noted); }
+  // The memory that the request has added to its keys, after its first change.
+  size_t growth() const { return static_cast<size_t>(std::max<int64_t>(growth_, 0)); }
 
   void Add(const data::Effect& effect) {
     names_.append(effect.key);
     keys_.push_back({effect.hash, names_.size(), effect.database, effect.slot});
   }
+  void AddGrowth(int64_t bytes) { growth_ += bytes; }
   // Calls visit(physical database, key), also several times for one key.
   template <typename Visit>
   void ForEach(Visit visit) const {
@@ -38,6 +42,7 @@ class UnloggedKeys {
     const bool is_large = bytes() > kKeptBytes;
     names_.clear();
     keys_.clear();
+    growth_ = 0;
     if (!is_large) return;
     names_.shrink_to_fit();
     keys_.shrink_to_fit();
@@ -54,6 +59,7 @@ class UnloggedKeys {
 
   std::string names_;
   std::vector<Noted> keys_;
+  int64_t growth_ = 0;
 };
 
 }  // namespace holdfast::engine
