@@ -291,7 +291,7 @@ SharedBytes ReplyQueue::TakeReady(std::string* out) {
     } else {
       out->append(node.bytes);
     }
-    node.bytes.clear();
+    std::string().swap(node.bytes);  // a popped node may stay for long
     const std::unique_ptr<SharedBytes> value = std::move(node.value);
     Pop();
     if (value == nullptr) continue;
