@@ -339,6 +339,7 @@ void Core::AddInternalClient(Client* client) { internal_clients_.emplace(client-
 
 void Core::RemoveClient(Client* client) {
   forwarding_->CancelHolding(client->id);
+  if (client->lags_in_reading) forwarding_->EndPause(client->id);
   client->CancelWait();
   LeavePause(client);
   tracking_.Disable(client);

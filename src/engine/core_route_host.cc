@@ -56,8 +56,9 @@ class CoreRouteHost final : public RouteHost {
   }
 
   bool IsPaused(const Routed& routed) override {
-    if (core_.pause().until_ms == 0) return false;
     const Client* const client = core_.FindClient(routed.reply.client);
+    if (client != nullptr && client->lags_in_reading) return true;
+    if (core_.pause().until_ms == 0) return false;
     // The client is gone, and the request still must not run during the pause.
     if (client == nullptr) return routed.writes() || !core_.pause().only_writes;
     return std::ranges::any_of(routed.request.commands, [&](const PeerCommand& one) {

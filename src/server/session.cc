@@ -175,7 +175,7 @@ void Session::PaceInput() {
   const bool waits_for_commits =
       unread_ && (replies.kept().full() || muted_slots.size() > kMostLateReplies / 2);
   const bool waits_for_node = stalled_ || ((is_held() || waits_for_commits) && wait() == nullptr);
-  if (waits_for_node && input_bytes() >= kMostAhead) {
+  if (waits_for_node && !lags_in_reading && input_bytes() >= kMostAhead) {
     connection_.PauseReading();
   } else if (connection_.reading_paused()) {
     connection_.ResumeReading();
@@ -398,7 +398,17 @@ void Session::CountForUser(size_t bytes) const {
   if (share != nullptr && !subscribed()) share->Take(core->clock().MonotonicNs(), 0, bytes);
 }
 
+void Session::PaceOperations() {
+  // Replies in the queue don't count: they may stand behind that of an operation which waits.
+  const size_t most = lags_in_reading ? kMostUnreadBytes / 2 : kMostUnreadBytes;
+  const bool lags = connection_.pending_bytes() > most;
+  if (lags == lags_in_reading) return;
+  lags_in_reading = lags;
+  lags ? PaceInput() : core->forwarding().EndPause(id);
+}
+
 void Session::ResumeWhenRead() {
+  PaceOperations();
   // A client that sends all before it reads must be read, once it waits for itself alone.
   if (unread_ && connection_.reading_paused()) PaceInput();
   if (!unread_ || OutputAhead() > kMostUnreadBytes / 2 || replies.bytes() >= kMostTurnBytes ||

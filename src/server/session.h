@@ -89,6 +89,8 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   // Reads nothing more from a client that has sent enough while this node holds it up, which ends
   // without the client. One that waits for keys, or has replies to read, may fill its buffer.
   void PaceInput();
+  // Keeps Client::lags_in_reading up to date.
+  void PaceOperations();
   void MakeRoom(size_t bytes);
   // False, and the client is closed, when so many bytes of requests are more than it may have
   // waiting.

@@ -5,11 +5,13 @@
 
 import contextlib
 import itertools
+import time
 
 from distributed_loads import A, B, multi
 from harness import SANITIZER, ReplyError, Server, equal, long, main, test, wait_for, working
-from nodes import cluster, lead_all, paused
+from nodes import cluster, lead_all, paused, spread_leaders
 from resp import encode
+from slots import key_of
 
 MEGABYTE = b"x" * 1_000_000
 
@@ -112,6 +114,45 @@ def a_kill_ends_a_series_at_its_leader():
         equal(admin.read(), 1)
         assert admin.is_silent(0.5)
         equal(admin("GET", A), None)
+
+
+def leave_unread(spread: bool, then) -> None:
+    """A client asks for 300 MB from several partitions, and reads nothing until `then` has it."""
+    leader, follower, third = cluster(partitions=4, cores=1, rebalance="no", cluster_election_timeout=2000)
+    spread_leaders([leader, third]) if spread else lead_all(leader, 4)
+    with follower.client() as c, follower.client() as other:
+        wait_for("the cluster's version is known", lambda: not isinstance(c.ask("SESSION", "OPEN", "v", 1), ReplyError))
+        keys = [key_of(partition, 4) for partition in range(4)]
+        for _ in range(100):  # so that the follower expects small replies
+            c("MGET", *keys)
+        for key in keys:
+            other("SET", key, MEGABYTE[:250_000])
+        before_kb = follower.peak_kb()
+        send(c, [("MGET", *keys)] * 300)
+        wait_for("replies wait for the client", lambda: int(other.info("memory")["mem_clients_normal"]) > 16 << 20)
+        time.sleep(2.5)  # longer than cluster-retry-timeout
+        assert int(other.info("memory")["mem_clients_normal"]) < 60 << 20
+        then(c)
+        assert SANITIZER or follower.peak_kb() - before_kb < 150_000, (before_kb, follower.peak_kb())
+
+
+def send_more_and_read(c) -> None:
+    # A client that sends everything before it reads must not wait for ever.
+    send(c, [("PING",), *[("EXISTS", MEGABYTE)] * 20])
+    for _ in range(300):
+        assert c.read() == [MEGABYTE[:250_000]] * 4
+    equal(c.read_n(21), ["PONG", *[0] * 20])
+
+
+@test
+def reads_of_several_partitions_wait_until_their_client_reads():
+    leave_unread(spread=False, then=send_more_and_read)
+
+
+@long
+@test
+def so_do_those_of_several_leaders():
+    leave_unread(spread=True, then=send_more_and_read)
 
 
 main()

@@ -201,6 +201,8 @@ class Client {
   // Not 0: an operation is under way that stops others (Operation::StopsOthers), so requests have
   // to queue behind it as operations. It counts their bytes.
   size_t series_bytes = 0;
+  // It has so many replies to read that these operations wait (RouteHost::IsPaused).
+  bool lags_in_reading = false;
   // How long a late reply is expected to be, for Session::OutputAhead: as long as the longest of
   // the last ones. It begins with a guess that lets some requests through at once.
   size_t late_reply_bytes = size_t{1} << 20;

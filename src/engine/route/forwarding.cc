@@ -292,6 +292,12 @@ void Forwarding::EndPause() {
   }
 }
 
+void Forwarding::EndPause(uint64_t client) {
+  const Pipeline* const pipeline = FindPipeline(client);
+  if (pipeline == nullptr) return;
+  for (const auto& one : pipeline->operations) one->EndPause();
+}
+
 bool Forwarding::owes_replies() const {
   return std::ranges::any_of(pipelines_, [](const auto& one) { return one.second.is_of_peer(); });
 }

@@ -107,6 +107,8 @@ class Forwarding final : public RouterHost {
   void CancelAll(uint64_t client);
   // CLIENT PAUSE has ended.
   void EndPause();
+  // The client has caught up with its replies, or is gone.
+  void EndPause(uint64_t client);
   // A request of the client runs in the partition now, without the router. That has to know,
   // if it is to repeat an earlier one (RouterHost::OrderOf).
   void NoteRun(uint64_t client, uint32_t partition, bool writes);

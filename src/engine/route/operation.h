@@ -166,7 +166,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // The command's arguments if they are borrowed; else empty.
   Args borrowed() const { return borrowed_; }
 
-  // Goes on if it has waited for the end of CLIENT PAUSE.
+  // Goes on if it has waited for the end of a pause (RouteHost::IsPaused).
   void EndPause();
   // Goes on after `prepare`. May lock cores.
   void OnPrepared();
@@ -222,7 +222,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // Whether the previous operation has begun an attempt in this state, and takes this one along.
   bool IsTakenAlong(State state) const;
   void WakeNext();
-  // Whether CLIENT PAUSE has begun while it was queued behind a series.
+  // Whether a pause has begun while it was queued behind a series.
   bool IsPaused();
   // Has Proceed called in a later task. `from`: the core whose lock this thread holds.
   void Wake(Forwarding& from);

@@ -60,7 +60,8 @@ class RouteHost {
   // ---- The clients, any of which may be gone.
   // The error if the request's user has lost a right that it needs; else empty.
   virtual std::string WhyRevoked(const PeerRequest& request) = 0;
-  // Whether CLIENT PAUSE concerns the request. Forwarding::EndPause follows.
+  // Whether CLIENT PAUSE concerns the request, or its client has to read earlier replies first.
+  // Forwarding::EndPause follows.
   virtual bool IsPaused(const Routed& routed) = 0;
   // Has the client told of changes of the keys that the request reads (engine/notify/tracking.h).
   virtual void TrackReads(const Routed& routed) = 0;
