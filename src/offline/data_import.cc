@@ -12,11 +12,12 @@
 namespace holdfast::offline {
 namespace {
 
-// Each becomes a batch whose records are in order, which is what LevelDB takes fastest.
-constexpr size_t kChunkBytes = size_t{8} << 20;
+// The chunks of all partitions together, and the least of one. Each becomes a batch whose records
+// are in order, which is what LevelDB takes fastest.
+constexpr size_t kAllChunksBytes = size_t{8} << 20;
+constexpr size_t kLeastChunkBytes = size_t{1} << 20;
 // Longer strings are effects, since the store may keep them in pieces.
 constexpr size_t kLongestPlain = size_t{64} << 10;
-constexpr size_t kChunkRoom = kChunkBytes + 2 * kLongestPlain;
 constexpr uint64_t kImportTerm = 1;
 
 }  // namespace
@@ -30,11 +31,12 @@ Result<std::unique_ptr<DataImport>> DataImport::Begin(storage::FileSystem* fs,
 }
 
 DataImport::DataImport(std::unique_ptr<NewNode> node, const Clock* clock)
-    : node_(std::move(node)), revisions_(clock) {
+    : node_(std::move(node)),
+      chunk_bytes_(std::max(kAllChunksBytes / node_->map().partitions().size(), kLeastChunkBytes)),
+      revisions_(clock) {
   // The meta group's stays as it is.
   for (size_t i = 0; i < node_->map().partitions().size(); ++i) {
-    Part& part = parts_.emplace_back();
-    part.store = node_->stores()[i].get();
+    Part& part = parts_.emplace_back(Part{node_->stores()[i].get(), Chunk(chunk_bytes_)});
     part.thread = std::make_unique<storage::IoThread>("hf-import");
   }
 }
@@ -53,18 +55,48 @@ Status DataImport::Put(uint32_t database, std::string_view key, const data::Dump
   effect.meta.created = effect.meta.revision = revisions_.Next();
   effect.meta.expire_at_ms = expire_at_ms;
   effect.value = value.value;
-  if (has_elements) effect.changes = value.elements.bytes();
+  if (has_elements) {
+    collection_key_ = key;
+    collection_head_ = value.value;
+    collection_ = effect;
+    collection_.key = collection_key_;
+    collection_.value = collection_head_;
+    effect.changes = value.elements.bytes();
+  }
   Part& part = parts_[node_->StoreOf(effect.slot)];
-  if (value.type == data::ObjectType::kString && effect.value.size() + key.size() < kLongestPlain) {
+  const bool is_string = value.type == data::ObjectType::kString;
+  if (is_string && effect.value.size() > kAllChunksBytes) return WriteLargeString(effect, &part);
+  if (is_string && effect.value.size() + key.size() < kLongestPlain) {
     PutString(effect, &part.chunk);
   } else {
     data::AppendEffect(&part.chunk.effects, effect);
   }
-  return part.chunk.bytes() < kChunkBytes ? Status::Ok() : HandOver(&part, /*last=*/false);
+  return part.chunk.bytes() < chunk_bytes_ ? Status::Ok() : HandOver(&part, /*last=*/false);
 }
 
-DataImport::Chunk::Chunk() {
-  records.reserve(kChunkRoom);
+Status DataImport::PutElements(const data::ElementChanges& elements) {
+  CHECK(collection_.kind == data::EffectKind::kElements);
+  data::Effect effect = collection_;
+  effect.changes = elements.bytes();
+  Part& part = parts_[node_->StoreOf(effect.slot)];
+  data::AppendEffect(&part.chunk.effects, effect);
+  return HandOver(&part, /*last=*/false);
+}
+
+// On the caller's thread, since a chunk would be one more copy of it.
+Status DataImport::WriteLargeString(const data::Effect& effect, Part* part) {
+  if (part->writing.valid()) RETURN_IF_ERROR(part->writing.get());
+  std::string record_key;
+  data::AppendMetaKey(&record_key, effect.slot, effect.database, effect.key);
+  storage::StoreBatch batch;
+  const Result<size_t> put = data::PutInPieces(part->store, record_key, effect.meta, effect.value,
+                                               data::kPieceBytes, &batch);
+  RETURN_IF_ERROR(put.status());
+  return part->store->Write(batch, /*sync=*/false);
+}
+
+DataImport::Chunk::Chunk(size_t most_bytes) {
+  records.reserve(most_bytes + 2 * kLongestPlain);
   data::AppendPayloadHeader(&effects);
 }
 
@@ -97,7 +129,7 @@ Status DataImport::WriteStrings(storage::Store* store, Chunk* chunk) {
 
 Status DataImport::HandOver(Part* part, bool last) {
   if (part->writing.valid()) RETURN_IF_ERROR(part->writing.get());
-  auto chunk = std::make_shared<Chunk>(std::exchange(part->chunk, Chunk()));
+  auto chunk = std::make_shared<Chunk>(std::exchange(part->chunk, Chunk(chunk_bytes_)));
   std::promise<Status> written;
   part->writing = written.get_future();
   const data::AppliedState position{++part->index, kImportTerm};

@@ -4,6 +4,8 @@
 //
 //   strings ─▶ records  ─┐
 //   others  ─▶ effects  ─┴▶ a chunk, one at a time for each partition ─▶ its store (new_node.h)
+//
+// A large string goes to its store at once, and a large collection comes in several effects.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +38,8 @@ class DataImport {
   // `expire_at_ms` 0: never. REQUIRES: database < data::kLogicalDatabases; no key comes twice.
   Status Put(uint32_t database, std::string_view key, const data::DumpedValue& value,
              int64_t expire_at_ms);
+  // More elements of the collection that was put last, whose head has counted them already.
+  Status PutElements(const data::ElementChanges& elements);
   // REQUIRES: as above; FT.CREATE takes its words.
   void AddIndex(uint32_t database, const data::IndexDefinition& index) {
     databases_.indexes[database].push_back(index);
@@ -57,25 +61,31 @@ class DataImport {
     std::vector<Placed> order;
     std::string effects;  // the payload of an entry
 
-    Chunk();
+    explicit Chunk(size_t most_bytes);
     size_t bytes() const { return records.size() + effects.size(); }
   };
   struct Part {
     storage::Store* store = nullptr;
     Chunk chunk;
     uint64_t index = 0;  // of the last chunk that was handed over
-    std::future<Status> writing;
-    std::unique_ptr<storage::IoThread> thread;  // ends before the store does
+    std::future<Status> writing = {};
+    std::unique_ptr<storage::IoThread> thread = nullptr;  // ends before the store does
   };
 
   DataImport(std::unique_ptr<NewNode> node, const Clock* clock);
   static void PutString(const data::Effect& effect, Chunk* chunk);
+  static Status WriteLargeString(const data::Effect& effect, Part* part);
   static Status WriteStrings(storage::Store* store, Chunk* chunk);
   // Has the chunk written, when the one before it is.
   Status HandOver(Part* part, bool last);
 
   const std::unique_ptr<NewNode> node_;
+  const size_t chunk_bytes_;  // a chunk with so many is handed over
   HybridLogicalClock revisions_;
+  // The effect of the last collection, without its elements, and the strings that it points to.
+  data::Effect collection_;
+  std::string collection_key_;
+  std::string collection_head_;
   data::DatabaseMap databases_ = data::DatabaseMap::Initial();
   std::vector<Part> parts_;  // end before the node does
 };

@@ -1,5 +1,6 @@
 #include "offline/new_node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "engine/empty_node.h"
@@ -7,6 +8,12 @@
 #include "storage/fs/overlay_file_system.h"
 
 namespace holdfast::offline {
+
+size_t WriteBufferBytes(size_t stores) {
+  constexpr size_t kOfAll = size_t{32} << 20;
+  constexpr size_t kLeast = size_t{4} << 20;
+  return std::max(kOfAll / stores, kLeast);
+}
 
 Status NewNode::CheckIsNew(storage::FileSystem* fs, const std::string& directory) {
   storage::OverlayFileSystem looked_at(fs);
@@ -37,7 +44,7 @@ Result<std::unique_ptr<NewNode>> NewNode::Begin(storage::FileSystem* fs,
   RETURN_IF_ERROR(node->directory_.BeginImport());
   if (shape.version != 0) RETURN_IF_ERROR(node->directory_.SetShape(shape.Encode()));
   storage::LevelStoreOptions options;
-  options.write_buffer_bytes = size_t{64} << 20;
+  options.write_buffer_bytes = WriteBufferBytes(node->map_.partitions().size());
   node->factory_ = storage::NewLevelStoreFactory(fs, options);
   Result<engine::StoredGroups> stored = engine::OpenStoredGroups(
       fs, node->directory_, node->map_,

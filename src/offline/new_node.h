@@ -19,6 +19,9 @@
 
 namespace holdfast::offline {
 
+// The size of a write buffer for each of so many stores that a tool fills. A store has two.
+size_t WriteBufferBytes(size_t stores);
+
 class NewNode {
  public:
   // InvalidArgument when `directory` is that of a node with data (engine/empty_node.h).

@@ -10,6 +10,7 @@
 #include "data/split/inheritance.h"
 #include "data/store/value_pieces.h"
 #include "data/txn_records.h"
+#include "offline/new_node.h"
 #include "offline/stopped_node.h"
 #include "raft/membership.h"
 #include "raft/quorum.h"
@@ -89,7 +90,7 @@ Status RolledForward::Fill(const backup::Contents& backup) {
   manifest_ = backup.manifest();
   shape_ = manifest_.Shape();
   storage::LevelStoreOptions options;
-  options.write_buffer_bytes = size_t{64} << 20;
+  options.write_buffer_bytes = WriteBufferBytes(manifest_.groups.size());
   factory_ = storage::NewLevelStoreFactory(fs_, options);
   for (uint32_t i = 0; i < manifest_.groups.size(); ++i) {
     RETURN_IF_ERROR(OpenStore(IdAt(shape_, i)));

@@ -392,22 +392,10 @@ void Coalescer::DropPieces(const Pending& pending, bool replaced, storage::Store
 
 Status Coalescer::PutInPieces(std::string_view record_key, const Meta& meta, std::string_view value,
                               storage::StoreBatch* batch) {
-  uint16_t slot;
-  uint32_t database;
-  std::string_view name;
-  CHECK(ParseMetaKey(record_key, &slot, &database, &name));
-  const ValuePieces pieces{value.size(), meta.revision};
-  RETURN_IF_ERROR(WritePieces(store_, slot, database, pieces.generation, value, piece_bytes_));
-  std::string key;
-  AppendGarbageKey(&key, slot, database, pieces.generation);
-  batch->Delete(key);
-  key.clear();
-  AppendLargeKey(&key, record_key);
-  batch->Put(key, EncodeLarge(pieces.generation));
-  std::string record;
-  AppendMetaInPieces(&record, meta, pieces);
-  batch->Put(record_key, record);
-  stats_.bytes_written += value.size() + record.size();
+  const Result<size_t> record_bytes =
+      data::PutInPieces(store_, record_key, meta, value, piece_bytes_, batch);
+  RETURN_IF_ERROR(record_bytes.status());
+  stats_.bytes_written += value.size() + record_bytes.value();
   return Status::Ok();
 }
 

@@ -37,6 +37,26 @@ Status WritePieces(storage::Store* store, uint16_t slot, uint32_t database, uint
   return Status::Ok();
 }
 
+Result<size_t> PutInPieces(storage::Store* store, std::string_view record_key, const Meta& meta,
+                           std::string_view value, size_t piece_bytes, storage::StoreBatch* batch) {
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  CHECK(ParseMetaKey(record_key, &slot, &database, &name));
+  const ValuePieces pieces{value.size(), meta.revision};
+  RETURN_IF_ERROR(WritePieces(store, slot, database, pieces.generation, value, piece_bytes));
+  std::string key;
+  AppendGarbageKey(&key, slot, database, pieces.generation);
+  batch->Delete(key);
+  key.clear();
+  AppendLargeKey(&key, record_key);
+  batch->Put(key, EncodeLarge(pieces.generation));
+  std::string record;
+  AppendMetaInPieces(&record, meta, pieces);
+  batch->Put(record_key, record);
+  return record.size();
+}
+
 Status ReadPieces(storage::StoreIterator* records, uint16_t slot, uint32_t database,
                   const ValuePieces& pieces, std::string* out) {
   const size_t begin = out->size();

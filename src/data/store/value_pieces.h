@@ -31,6 +31,11 @@ void AppendPieceKey(std::string* out, uint16_t slot, uint32_t database, uint64_t
 Status WritePieces(storage::Store* store, uint16_t slot, uint32_t database, uint64_t generation,
                    std::string_view value, size_t piece_bytes);
 
+// WritePieces for the string with this meta record. Adds to `batch` what makes them its value, and
+// returns the size of that record.
+Result<size_t> PutInPieces(storage::Store* store, std::string_view record_key, const Meta& meta,
+                           std::string_view value, size_t piece_bytes, storage::StoreBatch* batch);
+
 // Appends the value to `*out`. Corruption: pieces are missing, or there are more.
 Status ReadPieces(storage::StoreIterator* records, uint16_t slot, uint32_t database,
                   const ValuePieces& pieces, std::string* out);

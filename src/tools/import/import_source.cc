@@ -113,14 +113,19 @@ Status ImportSource::ReadMore() {
   constexpr size_t kAtOnce = size_t{4} << 20;
   buffer_.erase(0, at_);
   offset_ += std::exchange(at_, 0);
-  const size_t have = buffer_.size();
   if (all_read_) return Status::Ok();
-  const size_t size = std::max(2 * have, kAtOnce);
-  buffer_.resize(size);
-  const Result<size_t> read = open_->Read(size - have, buffer_.data() + have);
-  RETURN_IF_ERROR(read.status());
-  buffer_.resize(have + read.value());
-  all_read_ = buffer_.size() < size;
+  const size_t size = std::max(2 * buffer_.size(), kAtOnce);
+  buffer_.reserve(size);
+  // In steps, so that the room behind the file's end is never touched.
+  while (buffer_.size() < size && !all_read_) {
+    const size_t have = buffer_.size();
+    const size_t wanted = std::min(size - have, kAtOnce);
+    buffer_.resize(have + wanted);
+    const Result<size_t> read = open_->Read(wanted, buffer_.data() + have);
+    RETURN_IF_ERROR(read.status());
+    buffer_.resize(have + read.value());
+    all_read_ = read.value() < wanted;
+  }
   return Status::Ok();
 }
 

@@ -1,5 +1,7 @@
 #include "tools/import/import_tool.h"
 
+#include <absl/functional/function_ref.h>
+
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
@@ -98,17 +100,38 @@ Result<Survey> Look(const std::string& path, ImportReport* report) {
   return survey;
 }
 
+// Reads the key's value. Its elements go to `take` whenever there is a megabyte of them, and only
+// the last ones stay in `value`.
+Status ReadInPortions(const data::RdbReader& part, data::DumpedValue* value,
+                      absl::FunctionRef<void(const data::ElementChanges&)> take) {
+  value->step = [value, &take] {
+    constexpr size_t kPortionBytes = size_t{1} << 20;
+    if (value->elements.bytes().size() >= kPortionBytes) take(std::exchange(value->elements, {}));
+  };
+  const Status read = data::ReadValue(part.type(), part.version(), part.value(), value);
+  value->step = [] {};
+  return read;
+}
+
+// A large collection is read twice. The first time shows that it is sound, and gives its head.
 Status ImportKey(const data::RdbReader& part, int64_t now_ms, uint32_t databases,
                  offline::DataImport* import, ImportReport* report) {
   if (!IsWanted(part, now_ms, databases, report)) return Status::Ok();
   data::DumpedValue value;
-  const Status read = data::ReadValue(part.type(), part.version(), part.value(), &value);
+  bool is_large = false;
+  const Status read = ReadInPortions(part, &value, [&is_large](const auto&) { is_large = true; });
   if (!read.ok()) {
     report->LeftOut(read.message(), part.key());
     return Status::Ok();
   }
   report->Taken(value.type);
-  return import->Put(part.database(), part.key(), value, part.expire_at_ms());
+  Status put = import->Put(part.database(), part.key(), value, part.expire_at_ms());
+  if (!put.ok() || !is_large) return put;
+  const auto put_more = [&](const data::ElementChanges& elements) {
+    if (put.ok()) put = import->PutElements(elements);
+  };
+  RETURN_IF_ERROR(ReadInPortions(part, &value, put_more));
+  return put;
 }
 
 void ImportIndexes(const data::DatabaseMap& map, uint32_t databases, offline::DataImport* import,
