@@ -139,13 +139,19 @@ groups:
           summary: "The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
           description: "Look at what the job that runs holdfast --backup has printed."
 
-      # Where keys are evicted, full memory is as it should be.
+      # As the console's red and orange. A cache that evicts is as full as it should be.
+      - alert: HoldfastWritesRefused
+        expr: increase(holdfast_oom_replies_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} answers writes with OOM"
+          description: "It has reached maxmemory, and no key can be evicted. Raise maxmemory, or delete keys."
+
       - alert: HoldfastMemoryFull
         expr: >
-          redis_memory_used_bytes{job=~".*holdfast.*"} / (redis_memory_max_bytes > 0) > 0.9
-          unless rate(redis_evicted_keys_total[5m]) > 0
+          (redis_memory_used_bytes - holdfast_mem_evictable_keys_bytes) / (redis_memory_max_bytes > 0) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of maxmemory"
+          summary: "At {{ $labels.instance }}, what can't be evicted fills {{ $value | humanizePercentage }} of maxmemory"
           description: "At 100 % writes are refused."

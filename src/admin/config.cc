@@ -209,6 +209,11 @@ Result<Pairs> SplitPairs(engine::Args args, Core& first) {
   Pairs pairs;
   for (size_t i = 0; i < args.size(); i += 2) {
     const engine::Option* option = engine::FindOption(args[i]);
+    const bool is_new = option->name.starts_with("cache-");
+    if (is_new && !first.AllRead(kProtocolWithCacheDatabases)) {
+      return Status::InvalidArgument(engine::ConfigSetFailed(
+          option->name, "a node of an earlier release doesn't know it: upgrade all nodes first"));
+    }
     const bool is_login = option->name == "masteruser" || option->name == "masterauth";
     if ((option->flags & engine::kShared) != 0 && (shares_login || !is_login)) {
       // In Redis's own form, which nodes of earlier releases read as well. An option of several
@@ -287,11 +292,9 @@ void ConfigForget(SessionContext& ctx) {
 // The option only asks for them at a start: it may have been refused, and FLUSHDB sets them, too.
 std::string DatabasesInMemoryNow(Core& core) {
   const uint32_t in_memory = core.engine().DatabasesInMemory();
-  std::string numbers;
-  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    if ((in_memory >> db & 1) != 0) numbers += (numbers.empty() ? "" : " ") + std::to_string(db);
-  }
-  return numbers;
+  const Config& config = core.config();
+  const bool is_all = config.all_databases_in_memory && in_memory == config.MemoryDatabases();
+  return is_all ? "all" : engine::DatabaseList(in_memory);
 }
 
 void ConfigGet(SessionContext& ctx) {

@@ -20,10 +20,7 @@ using engine::Core;
 struct LoadReading {
   int64_t at_ms = 0;
   uint64_t resets = 0;
-  uint64_t commands = 0;
-  uint64_t input_bytes = 0;
-  uint64_t output_bytes = 0;
-  uint64_t turn_ns = 0;
+  engine::RateMeter::Totals totals;
   engine::LatencyHistogram latency;
   Durations::Counts syncs;
 };
@@ -32,10 +29,7 @@ LoadReading ReadLoad(Core& core) {
   const engine::CoreStats& stats = *core.stats();
   LoadReading reading;
   reading.resets = stats.resets;
-  reading.commands = stats.commands_processed;
-  reading.input_bytes = stats.input_bytes;
-  reading.output_bytes = stats.output_bytes;
-  reading.turn_ns = stats.turn_ns;
+  reading.totals = engine::TotalsOf(stats);
   for (const engine::CommandStats& command : stats.commands) reading.latency.Merge(command.latency);
   if (core.number() == 0) reading.syncs = core.engine().log().sync_times();
   return reading;
@@ -46,10 +40,7 @@ LoadReading Sum(std::vector<LoadReading> readings, int64_t now_ms) {
   sum.at_ms = now_ms;
   for (size_t i = 1; i < readings.size(); ++i) {
     sum.resets += readings[i].resets;
-    sum.commands += readings[i].commands;
-    sum.input_bytes += readings[i].input_bytes;
-    sum.output_bytes += readings[i].output_bytes;
-    sum.turn_ns += readings[i].turn_ns;
+    sum.totals += readings[i].totals;
     sum.latency.Merge(readings[i].latency);
     sum.syncs.Merge(readings[i].syncs);
   }
@@ -60,16 +51,23 @@ void Compare(Core& first, const LoadReading& before, const LoadReading& now) {
   const auto passed_ms = static_cast<uint64_t>(now.at_ms - before.at_ms);
   // After CONFIG RESETSTAT the counters begin anew.
   if (passed_ms == 0 || now.resets != before.resets) return;
-  const auto rate = [passed_ms](uint64_t from, uint64_t to) {
+  using Totals = engine::RateMeter::Totals;
+  const auto rate = [&](uint64_t Totals::* counter) {
+    const uint64_t from = before.totals.*counter;
+    const uint64_t to = now.totals.*counter;
     return to < from ? 0 : (to - from) * 1000 / passed_ms;
   };
   const engine::LatencyHistogram latency = now.latency.Since(before.latency);
   LoadSample sample;
   sample.time_s = first.clock().WallMs() / 1000;
-  sample.commands = rate(before.commands, now.commands);
-  sample.input_bytes = rate(before.input_bytes, now.input_bytes);
-  sample.output_bytes = rate(before.output_bytes, now.output_bytes);
-  sample.busy_percent = rate(before.turn_ns, now.turn_ns) / 10'000'000;
+  sample.commands = rate(&Totals::commands);
+  sample.input_bytes = rate(&Totals::input_bytes);
+  sample.output_bytes = rate(&Totals::output_bytes);
+  sample.busy_percent = rate(&Totals::turn_ns) / 10'000'000;
+  sample.hits = rate(&Totals::hits);
+  sample.misses = rate(&Totals::misses);
+  sample.evictions = rate(&Totals::evictions);
+  sample.oom_replies = rate(&Totals::oom_replies);
   sample.p50_us = latency.Percentile(50) / 1000;
   sample.p99_us = latency.Percentile(99) / 1000;
   sample.sync_p99_us = static_cast<uint64_t>(now.syncs.Since(before.syncs).PercentileNs(99)) / 1000;
@@ -96,10 +94,11 @@ InfoValue HistoryLines(const InfoContext& info) {
   for (const LoadSample& sample : info.services.load_history.All()) {
     Add(&lines.text,
         "sample{}:time={},commands={},input_bytes={},output_bytes={},busy_percent={},p50_us={},"
-        "p99_us={},sync_p99_us={},clients={},memory={}",
+        "p99_us={},sync_p99_us={},clients={},memory={},hits={},misses={},evictions={},oom_replies={"
+        "}",
         number++, sample.time_s, sample.commands, sample.input_bytes, sample.output_bytes,
         sample.busy_percent, sample.p50_us, sample.p99_us, sample.sync_p99_us, sample.clients,
-        sample.memory_bytes);
+        sample.memory_bytes, sample.hits, sample.misses, sample.evictions, sample.oom_replies);
   }
   return lines;
 }

@@ -3,6 +3,7 @@
 #include <malloc.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdio>
 #include <cstring>
@@ -84,6 +85,29 @@ bool ReturnMemoryInBackground() {
   if (mallctl == nullptr) return false;
   bool on = true;
   return mallctl("background_thread", nullptr, nullptr, &on, sizeof on) == 0;
+}
+
+void ReturnMemorySoon(bool is_soon) {
+  constexpr ssize_t kSoonMs = 1000;
+  if (mallctl == nullptr) return;
+  ssize_t usual_ms = 0;
+  ssize_t present_ms = 0;
+  unsigned arenas = 0;
+  size_t ms_size = sizeof(ssize_t);
+  size_t arenas_size = sizeof arenas;
+  if (mallctl("opt.dirty_decay_ms", &usual_ms, &ms_size, nullptr, 0) != 0 ||
+      mallctl("arenas.dirty_decay_ms", &present_ms, &ms_size, nullptr, 0) != 0 ||
+      mallctl("arenas.narenas", &arenas, &arenas_size, nullptr, 0) != 0) {
+    return;
+  }
+  ssize_t ms = is_soon ? std::min(kSoonMs, usual_ms) : usual_ms;
+  if (ms == present_ms) return;
+  // For arenas that are made later, and then for each. One that isn't made yet refuses.
+  mallctl("arenas.dirty_decay_ms", nullptr, nullptr, &ms, sizeof ms);
+  for (unsigned i = 0; i < arenas; ++i) {
+    const std::string name = "arena." + std::to_string(i) + ".dirty_decay_ms";
+    mallctl(name.c_str(), nullptr, nullptr, &ms, sizeof ms);
+  }
 }
 
 bool PurgeAllocator() {

@@ -26,6 +26,9 @@ std::string AllocatorReport();
 // allocator. Without it, jemalloc looks at pages only when the process allocates or frees, so that
 // those of an idle server stay. False when the allocator can't.
 bool ReturnMemoryInBackground();
+// Makes that one second, or the usual time again. At once would nearly double the CPU time of
+// large writes.
+void ReturnMemorySoon(bool is_soon);
 // Returns unused pages to the operating system now. False when the allocator can't.
 bool PurgeAllocator();
 

@@ -3,8 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
-#include <string_view>
 
 namespace holdfast {
 
@@ -17,9 +15,5 @@ int64_t ThreadCpuNs();
 // For how long this thread of the process has run or waited for a processor, ever; 0 when the
 // kernel doesn't tell. Reads a small file of it.
 uint64_t RunnableNs(int thread_id);
-
-// What control groups allow, rounded up; 0: no limit. `own_groups` is /proc/self/cgroup's text, and
-// `root` where the groups are mounted (/sys/fs/cgroup), of version 1 or 2.
-uint32_t ProcessorQuota(std::string_view own_groups, const std::string& root);
 
 }  // namespace holdfast

@@ -104,5 +104,9 @@ inline constexpr uint16_t kProtocolWithOrderedMessages = 7;
 inline constexpr uint16_t kProtocolWithNotices = 7;
 // Forwarded writes have names, and entries have notes with their replies (data/effect.h).
 inline constexpr uint16_t kProtocolWithNotes = 7;
+// Keys in memory go to the next leader in several parcels (partition/memory/parcel.h).
+inline constexpr uint16_t kProtocolWithParcels = 7;
+// The options cache-databases and cache-policy. Release 0.4.0 would evict by another rule.
+inline constexpr uint16_t kProtocolWithCacheDatabases = 7;
 
 }  // namespace holdfast

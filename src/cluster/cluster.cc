@@ -161,26 +161,38 @@ void Cluster::Listen(net::Socket socket) {
       });
 }
 
-bool Cluster::HandOver(engine::Core& core) {
+Cluster::Leaving Cluster::HandOver(engine::Core& core, int64_t copy_until_ms) {
   // Else the successors would hand back what this node is planned to lead.
   if (core.number() == 0 && core.AllRead(kProtocolWithPlans)) {
     core.transport()->Broadcast(transport::ItemKind::kNodeHeartbeat, SIZE_MAX,
                                 transport::EncodeLiveness({}), {});
   }
-  bool done = true;
+  Side* const side = sides_[core.number()].get();
+  Leaving leaving = Leaving::kDone;
   for (const auto& partition : core.partitions()) {
     const raft::Group& group = partition->replica()->group();
     if (group.standing().role != raft::Role::kLeader) continue;
-    const raft::NodeId successor = Successor(group.membership(), view(core), StatusIn(group));
+    const auto status_if_it_stays = [&](raft::NodeId peer) {
+      return side->ending.contains(peer) ? std::nullopt : group.StatusOf(peer);
+    };
+    raft::NodeId successor = Successor(group.membership(), view(core), status_if_it_stays);
+    // Keys in memory aren't worth copying to a node that ends, too.
+    const int64_t until_ms = successor == raft::kNoNode ? 0 : copy_until_ms;
+    if (successor == raft::kNoNode) {
+      successor = Successor(group.membership(), view(core), StatusIn(group));
+    }
     if (successor == raft::kNoNode) continue;
     // It came back in a later term, since the successor ends as well.
     const auto [given, first] =
-        sides_[core.number()]->handed_over.try_emplace(partition->id(), group.standing().term);
+        side->handed_over.try_emplace(partition->id(), group.standing().term);
     if (!first && given->second != group.standing().term) continue;
-    done = false;
-    if (group.standing().transferring_to == raft::kNoNode) Transfer(partition.get(), successor);
+    if (group.standing().transferring_to == raft::kNoNode) {
+      Transfer(partition.get(), successor, until_ms);
+    }
+    const bool is_copying = partition->handover().is_copying();
+    leaving = std::max(leaving, is_copying ? Leaving::kCopies : Leaving::kTransfers);
   }
-  return done;
+  return leaving;
 }
 
 void Cluster::Stop(engine::Core& core) {

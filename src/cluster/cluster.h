@@ -63,9 +63,10 @@ class Cluster final : private MetaTable {
   // recovery, then sends its clients away. Core 0.
   bool HasTriedAllNodes();
   // Hands over the leadership of the groups that this core leads, where another node can take it.
-  // True when nothing is left that could be handed over; to be called again until then. Each core,
-  // before Stop.
-  bool HandOver(engine::Core& core);
+  // Keys in memory are copied first, until `copy_until_ms` (monotonic) at most. To be called again
+  // until nothing is left that could be handed over. Each core, before Stop.
+  enum class Leaving { kDone, kTransfers, kCopies };
+  Leaving HandOver(engine::Core& core, int64_t copy_until_ms);
   // No connection is accepted any more, and no step is begun. Each core, before it drains.
   void Stop(engine::Core& core);
 
@@ -190,7 +191,8 @@ class Cluster final : private MetaTable {
   // has hung since its election.
   void HandOn(Side* side, engine::Partition* partition, bool disk_hangs);
   // A refused transfer is tried again by a later Tick, if it is still needed.
-  void Transfer(engine::Partition* partition, raft::NodeId to);
+  // See Handover::Transfer.
+  void Transfer(engine::Partition* partition, raft::NodeId to, int64_t copy_until_ms);
   void Report(Side* side, engine::Partition& partition);
   // Core 0: what this node's record is to say, but for its state.
   NodeRecord OwnRecord(const Side& side) const;

@@ -129,12 +129,13 @@ bool Cluster::DiskHangs(Side* side) {
 void Cluster::Reconcile(Side* side, engine::Partition* partition, bool hands_over) {
   replica::Replica* replica = partition->replica();
   const raft::Group& group = replica->group();
+  if (side->ending.contains(partition->handover().copies_to())) partition->handover().DropCopy();
   if (group.changing() || group.standing().transferring_to != raft::kNoNode) return;
   const ReconcileStep step =
       hands_over ? ReconcileStep{{}, Successor(group.membership(), *side->view, StatusIn(group))}
                  : StepOf(side, partition);
   if (step.transfer_to != raft::kNoNode) {
-    Transfer(partition, step.transfer_to);
+    Transfer(partition, step.transfer_to, /*copy_until_ms=*/hands_over ? 0 : INT64_MAX);
   } else if (step.change.has_value()) {
     CheckChange(node_, partition->id(), group.membership(), *side->view, *step.change);
     const raft::Proposal proposal = replica->ChangeMembership(*step.change);
@@ -196,11 +197,13 @@ void Cluster::HandOn(Side* side, engine::Partition* partition, bool disk_hangs) 
   const bool is_stuck = disk_hangs || (unready_ms >= kUnreadyMs && standing.ready);
   if (!is_stuck || standing.transferring_to != raft::kNoNode) return;
   const raft::NodeId next = NextInTurn(node_, group.membership(), *side->view, StatusIn(group));
-  if (next != raft::kNoNode) Transfer(partition, next);
+  if (next != raft::kNoNode) Transfer(partition, next, /*copy_until_ms=*/0);
 }
 
-void Cluster::Transfer(engine::Partition* partition, raft::NodeId to) {
-  if (partition->replica()->Transfer(to) != raft::Refusal::kNone) return;
+void Cluster::Transfer(engine::Partition* partition, raft::NodeId to, int64_t copy_until_ms) {
+  const bool has_begun = partition->handover().is_copying();
+  if (partition->handover().Transfer(to, copy_until_ms) != raft::Refusal::kNone || has_begun)
+    return;
   LogNotice("{}: hands leadership over to node {}", partition->Name(), FormatId(to));
 }
 
@@ -215,8 +218,8 @@ engine::Colocation Cluster::ColocateLeaders(const engine::Core& core,
   }
   const bool lacks_leader = std::ranges::any_of(
       partitions, [this](uint32_t id) { return engine_->LeaderOf(id) == raft::kNoNode; });
-  // A leader that moves may have to drop its keys in memory.
-  const bool may_move = core.config().rebalance && engine_->DatabasesInMemory() == 0;
+  const bool keeps_keys = engine_->DatabasesInMemory() == 0 || core.AllRead(kProtocolWithParcels);
+  const bool may_move = core.config().rebalance && keeps_keys;
   if (!required && !may_move) return lacks_leader ? kSoon : kNo;
   if (lacks_leader || now_ms - side->apart_at_ms > kApartPauseMs) side->apart_since_ms = now_ms;
   side->apart_at_ms = now_ms;

@@ -28,13 +28,14 @@ FollowerEviction::~FollowerEviction() = default;
 void FollowerEviction::Tick(engine::Core& core, const View& view) {
   Side& side = sides_[core.number()];
   const uint64_t limit = core.config().maxmemory_bytes;
-  const bool is_on = limit != 0 && view.plans.has_places() && core.MayEvict() &&
-                     view.version >= kProtocolWithFollowerQuestions;
+  const bool needs_help = view.plans.has_places() || core.config().cache_databases != 0;
+  const bool is_on =
+      limit != 0 && needs_help && core.MayEvict() && view.version >= kProtocolWithFollowerQuestions;
   const int64_t now_ms = core.clock().MonotonicMs();
   std::erase_if(side.asked, [&core](const auto& one) {
     return core.engine().map().IsSealed(one.first) && one.second.client->pending() == 0;
   });
-  std::vector<const engine::Partition*> copies;
+  std::vector<engine::Partition*> copies;
   uint64_t bytes = 0;
   uint64_t slots = 0;
   for (const auto& one : core.partitions()) {
@@ -44,7 +45,7 @@ void FollowerEviction::Tick(engine::Core& core, const View& view) {
     const bool has_leader = core.engine().LeaderOf(one->id()) != raft::kNoNode;
     if (rests || !has_leader || one->eviction().VictimsOnDisk() == 0) continue;
     copies.push_back(one.get());
-    bytes += one->MemoryBytes();
+    bytes += one->eviction().ComparedBytes();
     slots += SlotCount(*one);
   }
   side.bytes = bytes;
@@ -61,11 +62,16 @@ void FollowerEviction::Tick(engine::Core& core, const View& view) {
         static_cast<uint64_t>(kept_of_slot * static_cast<double>(SlotCount(*one))));
   }
   const uint64_t used = core.UsedMemory();
-  if (used <= limit || copies.empty() || core.paused() || core.HasVictimsInMemory()) return;
-  // Each copy gives the part of its bytes by which the node is above the limit.
-  const double part = static_cast<double>(used - limit) / static_cast<double>(used);
-  for (const engine::Partition* const copy : copies) {
-    const auto wanted = static_cast<uint64_t>(part * static_cast<double>(copy->MemoryBytes()));
+  if (used <= limit || copies.empty() || core.paused()) return;
+  if (core.HasVictims(engine::EvictionRank::kMemory)) return;
+  // Each copy gives the part of its bytes by which the node is above the limit. Beside a durable
+  // cache most of the memory may be that of other keys.
+  const bool is_cache = core.HasVictims(engine::EvictionRank::kCache);
+  const double part =
+      static_cast<double>(used - limit) / (is_cache ? all_bytes : static_cast<double>(used));
+  for (engine::Partition* const copy : copies) {
+    const auto wanted =
+        static_cast<uint64_t>(part * static_cast<double>(copy->eviction().ComparedBytes()));
     Ask(core, *copy, wanted + 1, &side.asked[copy->id()]);
   }
 }

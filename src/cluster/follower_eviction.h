@@ -3,7 +3,9 @@
 // copies for their parts of what it has too much (CLUSTER EVICT), and the partitions that it leads
 // itself keep about as many bytes for each slot as those copies have (Eviction::KeepShare).
 //
-// Only where partitions are placed: otherwise each leader has all that its followers have.
+// Only where partitions are placed: otherwise each leader has all that its followers have. And with
+// cache-databases: a leader whose own partitions have run out of such keys must refuse no write
+// while its copies have some.
 //
 // Tick runs on the thread of the core that it gets.
 #pragma once

@@ -1,6 +1,9 @@
 #include "config/config.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <bit>
 #include <bitset>
 #include <cctype>
 #include <cstdio>
@@ -93,6 +96,12 @@ Status ParseEnum(const Option& option, std::string_view text, Enum* value) {
   return Status::InvalidArgument("argument(s) must be one of the following: " + names);
 }
 
+// Those who turn Redis's log off want a cache, and are told how to get one.
+std::string WhyImmutable(const Option& option) {
+  const std::string reason(kImmutable);
+  return option.name == "appendonly" ? reason + ". " + std::string(option.meaning) : reason;
+}
+
 // Whether a pattern of CONFIG GET has to be compared with every name.
 bool IsPattern(std::string_view text) {
   return text.find_first_of("[*?") != std::string_view::npos;
@@ -154,6 +163,19 @@ uint32_t Config::NewPartitions() const {
 
 std::string Config::SnapshotName() const {
   return dbfilename.empty() && !save.empty() ? "dump.rdb" : dbfilename;
+}
+
+uint32_t Config::MemoryDatabases() const {
+  return all_databases_in_memory ? static_cast<uint32_t>((uint64_t{1} << databases) - 1)
+                                 : memory_databases;
+}
+
+bool Config::Evicts() const {
+  const auto evicts = [this](EvictionRank rank) {
+    return PolicyOf(rank) != MaxmemoryPolicy::kNoEviction;
+  };
+  return evicts(EvictionRank::kOther) || evicts(EvictionRank::kMemory) ||
+         (cache_databases != 0 && evicts(EvictionRank::kCache));
 }
 
 uint64_t Config::MostReplyBytes() const {
@@ -293,7 +315,7 @@ Result<Config> ChangeOptions(const Config& now, std::span<const std::string_view
       Config scratch = now;
       if (!SetOption(&scratch, option, arguments[2 * i + 1]).ok() ||
           GetOption(scratch, option) != GetOption(now, option)) {
-        return Status::InvalidArgument(ConfigSetFailed(name, kImmutable));
+        return Status::InvalidArgument(ConfigSetFailed(name, WhyImmutable(option)));
       }
     }
   }
@@ -304,7 +326,39 @@ Result<Config> ChangeOptions(const Config& now, std::span<const std::string_view
       return Status::InvalidArgument(ConfigSetFailed(options[i]->name, status.message()));
     }
   }
+  if (changed.cache_databases != now.cache_databases) {
+    const Status status = CheckDatabaseLists(changed);
+    if (!status.ok()) {
+      return Status::InvalidArgument(ConfigSetFailed("cache-databases", status.message()));
+    }
+  }
   return changed;
+}
+
+Status CheckDatabaseLists(const Config& config) {
+  const std::pair<const char*, uint32_t> lists[] = {{"memory-databases", config.memory_databases},
+                                                    {"cache-databases", config.cache_databases}};
+  for (const auto& [name, list] : lists) {
+    const int highest = static_cast<int>(std::bit_width(list)) - 1;
+    if (highest < config.databases) continue;
+    return Status::InvalidArgument(
+        fmt::format("{} has {}, and databases are from 0 to {}: raise the option databases", name,
+                    highest, config.databases - 1));
+  }
+  const uint32_t in_both = config.MemoryDatabases() & config.cache_databases;
+  if (in_both == 0) return Status::Ok();
+  return Status::InvalidArgument(
+      fmt::format("database {} can't be both in memory only and a durable cache: take it out of "
+                  "memory-databases or of cache-databases",
+                  std::countr_zero(in_both)));
+}
+
+std::string DatabaseList(uint32_t databases) {
+  std::string list;
+  for (; databases != 0; databases &= databases - 1) {
+    list += (list.empty() ? "" : " ") + std::to_string(std::countr_zero(databases));
+  }
+  return list;
 }
 
 bool SameTlsOptions(const Config& a, const Config& b) {

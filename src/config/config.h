@@ -50,6 +50,14 @@ enum class MaxmemoryPolicy {
   kSame,  // only memory-databases-policy: as maxmemory-policy
 };
 
+// Kinds of databases, each with its policy. A node evicts no key while an earlier rank has a
+// victim.
+enum class EvictionRank : uint8_t {
+  kMemory,  // in memory only
+  kCache,   // cache-databases
+  kOther,
+};
+
 // Whether clients of tls-port have to show a certificate.
 enum class TlsAuthClients {
   kYes,
@@ -157,6 +165,7 @@ struct Config {
   uint64_t wal_segment_bytes = 0;
   uint64_t disk_reserve_bytes = 0;
   int64_t shutdown_timeout_s = 0;
+  int64_t handover_timeout_s = 0;
 
   // Cluster
   int64_t cluster_port = 0;             // 0: no other nodes
@@ -201,8 +210,11 @@ struct Config {
   // Memory
   uint64_t maxmemory_bytes = 0;  // 0: no limit
   MaxmemoryPolicy maxmemory_policy = MaxmemoryPolicy::kNoEviction;
-  std::vector<uint32_t> memory_databases;
+  uint32_t memory_databases = 0;  // a bit for each; see MemoryDatabases
+  bool all_databases_in_memory = false;
   MaxmemoryPolicy memory_databases_policy = MaxmemoryPolicy::kSame;
+  uint32_t cache_databases = 0;  // a bit for each
+  MaxmemoryPolicy cache_policy = MaxmemoryPolicy::kAllkeysLru;
   int64_t maxmemory_samples = 0;
   uint64_t resident_memory_bytes = 0;  // 0: every value stays in memory
   uint64_t once_max_memory_bytes = 0;
@@ -277,16 +289,21 @@ struct Config {
   std::string SnapshotName() const;
   // maxmemory_clients in bytes, with a percentage resolved; 0: no limit.
   uint64_t MaxmemoryClientsBytes() const;
-  // The policy of databases in memory, or of those on disk. Never kSame.
-  MaxmemoryPolicy PolicyOf(bool in_memory) const {
-    const bool has_own = in_memory && memory_databases_policy != MaxmemoryPolicy::kSame;
+  // A bit for each database that memory-databases asks for, with `all` resolved.
+  uint32_t MemoryDatabases() const;
+  EvictionRank RankOf(uint32_t db, bool is_in_memory) const {
+    if (is_in_memory) return EvictionRank::kMemory;
+    return (cache_databases >> db & 1) != 0 ? EvictionRank::kCache : EvictionRank::kOther;
+  }
+  // Never kSame.
+  MaxmemoryPolicy PolicyOf(EvictionRank rank) const {
+    if (rank == EvictionRank::kCache) return cache_policy;
+    const bool has_own =
+        rank == EvictionRank::kMemory && memory_databases_policy != MaxmemoryPolicy::kSame;
     return has_own ? memory_databases_policy : maxmemory_policy;
   }
-  // Whether either of them deletes keys.
-  bool Evicts() const {
-    return PolicyOf(true) != MaxmemoryPolicy::kNoEviction ||
-           PolicyOf(false) != MaxmemoryPolicy::kNoEviction;
-  }
+  // Whether any of these policies deletes keys.
+  bool Evicts() const;
   // No normal client can be sent a longer reply: it would be closed.
   uint64_t MostReplyBytes() const;
 };
@@ -370,6 +387,13 @@ std::vector<std::pair<std::string, std::string>> MatchOptions(
 // kListener option differs, and answers with ConfigSetFailed when that doesn't succeed.
 // REQUIRES: an even number of arguments.
 Result<Config> ChangeOptions(const Config& now, std::span<const std::string_view> arguments);
+
+// Whether memory-databases and cache-databases name only databases that exist, and none twice. The
+// message says what to change.
+Status CheckDatabaseLists(const Config& config);
+
+// "1 2" for the bits of these databases.
+std::string DatabaseList(uint32_t databases);
 
 // Whether kTls options have the same values in both.
 bool SameTlsOptions(const Config& a, const Config& b);

@@ -25,6 +25,23 @@ constexpr size_t kMaxSavePoints = 64;
 
 constexpr size_t kMaxSeeds = 64;
 
+// Sets a bit for each. False, and nothing has changed, when a word is no database's number.
+bool ParseDatabaseList(std::string_view value, uint32_t* databases) {
+  uint32_t list = 0;
+  for (const std::string_view word : SplitWords(value)) {
+    uint64_t db;
+    if (!ParseUint64(word, &db) || db >= data::kLogicalDatabases) return false;
+    list |= 1u << db;
+  }
+  *databases = list;
+  return true;
+}
+
+std::string NoDatabaseList() {
+  return "argument must be numbers of databases, from 0 to " +
+         std::to_string(data::kLogicalDatabases - 1);
+}
+
 // Several values may be separated by commas as well.
 std::string WithoutCommas(std::string_view value) {
   std::string text(value);
@@ -425,23 +442,25 @@ std::string GetDisabledCommands(const Config& config) {
 }
 
 Status SetMemoryDatabases(Config* config, std::string_view value) {
-  std::vector<uint32_t> databases;
-  for (const std::string_view word : SplitWords(value)) {
-    uint64_t db;
-    if (!ParseUint64(word, &db) || db >= data::kLogicalDatabases) {
-      return Status::InvalidArgument("argument must be numbers of databases, from 0 to " +
-                                     std::to_string(data::kLogicalDatabases - 1));
-    }
-    databases.push_back(static_cast<uint32_t>(db));
+  const std::vector<std::string_view> words = SplitWords(value);
+  const bool is_all = words.size() == 1 && EqualsIgnoreCase(words[0], "all");
+  if (!ParseDatabaseList(is_all ? "" : value, &config->memory_databases)) {
+    return Status::InvalidArgument(NoDatabaseList() + ", or the word all");
   }
-  config->memory_databases = std::move(databases);
+  config->all_databases_in_memory = is_all;
   return Status::Ok();
 }
 
 std::string GetMemoryDatabases(const Config& config) {
-  std::vector<std::string> words;
-  for (const uint32_t db : config.memory_databases) words.push_back(std::to_string(db));
-  return JoinWords(words);
+  return config.all_databases_in_memory ? "all" : DatabaseList(config.memory_databases);
 }
+
+Status SetCacheDatabases(Config* config, std::string_view value) {
+  return ParseDatabaseList(value, &config->cache_databases)
+             ? Status::Ok()
+             : Status::InvalidArgument(NoDatabaseList());
+}
+
+std::string GetCacheDatabases(const Config& config) { return DatabaseList(config.cache_databases); }
 
 }  // namespace holdfast::engine

@@ -307,7 +307,7 @@ constexpr Option kOptions[] = {
     {.section = kData, .name = "persist-queue-limit", .type = OptionType::kMemory,
      .default_value = "256mb", .unit = "bytes",
      .meaning = "Changes of a core that LevelDB hasn't taken yet; when there are more, writes "
-                "wait.",
+                "wait. At its default, it is lowered to fit maxmemory.",
      .min = kMiB, .max = 65536 * kMiB, .field = &Config::persist_queue_limit_bytes},
     {.section = kData, .name = "wal-segment-bytes", .type = OptionType::kMemory,
      .default_value = "64mb", .unit = "bytes",
@@ -425,8 +425,14 @@ constexpr Option kOptions[] = {
      .default_value = "16mb", .unit = "bytes",
      .meaning = "How much of each partition's log stays in memory for nodes that lag; one that "
                 "needs more gets a snapshot. During a snapshot four times as much stays, and at "
-                "least 256mb.",
+                "least 256mb. At its default, it is lowered to fit maxmemory.",
      .min = kMiB, .max = 65536 * kMiB, .field = &Config::cluster_log_retention_bytes},
+    {.section = kCluster, .name = "handover-timeout", .type = OptionType::kInteger,
+     .default_value = "30", .unit = "seconds",
+     .meaning = "How long a leader that is to be replaced, or whose node stops, goes on serving while "
+                "it copies its databases in memory to the next one. Keys that haven't arrived by then "
+                "are lost.",
+     .flags = kRuntime, .max = 3600, .field = &Config::handover_timeout_s},
     {.section = kCluster, .name = "cluster-election-timeout", .type = OptionType::kInteger,
      .default_value = "400", .unit = "milliseconds",
      .meaning = "A node that hears nothing from a leader for this long asks to become the leader. "
@@ -545,7 +551,8 @@ constexpr Option kOptions[] = {
     {.section = kMemory, .name = "maxmemory", .type = OptionType::kMemory, .default_value = "0",
      .unit = "bytes",
      .meaning = "When the keys of the node and the buffers of its clients take more, maxmemory-policy "
-                "decides; 0: no limit.",
+                "decides; 0: no limit. The buffers of the log and the stores follow it, so that the "
+                "process takes at most 1.3 times as much and 32mb, or in a cluster 1.4 times.",
      .flags = kRuntime | kShared, .field = &Config::maxmemory_bytes},
     {.section = kMemory, .name = "maxmemory-policy", .type = OptionType::kEnum,
      .default_value = "noeviction",
@@ -556,15 +563,24 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kShared, .choices = kPolicies, .field = &Config::maxmemory_policy},
     {.section = kMemory, .name = "memory-databases", .type = OptionType::kSpecial,
      .default_value = "",
-     .meaning = "Numbers of databases, as in '1 2', that are to be in memory only, for caches: a "
-                "restart or a failover empties them. One that has keys on disk stays as it is, with "
-                "a warning, until FLUSHDB MEMORY.",
+     .meaning = "Numbers of databases, as in '1 2', or the word all, that are to be in memory only, for "
+                "caches: a failover, or the restart of a single node, empties them. One that has keys "
+                "on disk stays as it is, with a warning, until FLUSHDB MEMORY.",
      .flags = kList, .field = SpecialField{SetMemoryDatabases, GetMemoryDatabases}},
     {.section = kMemory, .name = "memory-databases-policy", .type = OptionType::kEnum,
      .default_value = "same",
      .meaning = "What maxmemory-policy is for the others, for databases in memory only. Their keys "
                 "are evicted first. same: as maxmemory-policy.",
      .flags = kRuntime | kShared, .choices = kMemoryPolicies, .field = &Config::memory_databases_policy},
+    {.section = kMemory, .name = "cache-databases", .type = OptionType::kSpecial,
+     .default_value = "",
+     .meaning = "Numbers of databases, as in '1 2', that are durable caches: logged and replicated like "
+                "the others, but evicted by cache-policy, and before any key of the others.",
+     .flags = kRuntime | kShared | kList, .field = SpecialField{SetCacheDatabases, GetCacheDatabases}},
+    {.section = kMemory, .name = "cache-policy", .type = OptionType::kEnum,
+     .default_value = "allkeys-lru",
+     .meaning = "What maxmemory-policy is for the others, for cache-databases.",
+     .flags = kRuntime | kShared, .choices = kPolicies, .field = &Config::cache_policy},
     {.section = kMemory, .name = "maxmemory-samples", .type = OptionType::kInteger,
      .default_value = "5", .unit = "keys",
      .meaning = "How many keys are compared to choose one to delete.",
@@ -747,7 +763,8 @@ constexpr Option kOptions[] = {
     // What these say is shown when somebody asks for another value at the start. Those with kRuntime
     // are kept for tools that set them.
     {.section = kRedis, .name = "appendonly", .type = OptionType::kSpecial, .default_value = "yes",
-     .meaning = "Every write goes to the log; durability: os leaves out the wait for the disk.",
+     .meaning = "Every write goes to the log; durability: os leaves out the wait for the disk, and "
+                "memory-databases the log.",
      .flags = kRedisOnly, .field = SpecialField{nullptr, GetYes}},
     {.section = kRedis, .name = "appendfsync", .type = OptionType::kSpecial,
      .default_value = "always",

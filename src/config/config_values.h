@@ -65,5 +65,7 @@ Status SetDisabledCommands(Config* config, std::string_view value);
 std::string GetDisabledCommands(const Config& config);
 Status SetMemoryDatabases(Config* config, std::string_view value);
 std::string GetMemoryDatabases(const Config& config);
+Status SetCacheDatabases(Config* config, std::string_view value);
+std::string GetCacheDatabases(const Config& config);
 
 }  // namespace holdfast::engine

@@ -533,6 +533,19 @@ void Keyspace::DefineIndexes(bool by_command) {
   }
 }
 
+void Keyspace::Erase(Database* database, const HashedKey& key) {
+  CHECK(database->in_memory);
+  Object* const object = database->table.Find(key);
+  if (object == nullptr) return;
+  Effect effect;
+  effect.kind = EffectKind::kDelete;
+  effect.slot = key.slot;
+  effect.database = database->physical;
+  effect.key = key.key;
+  effect.hash = key.hash;
+  Apply(effect, object);
+}
+
 // They have neither leases nor cold keys.
 void Keyspace::EmptyDatabasesInMemory() {
   for (std::unique_ptr<Database>& database : databases_) {
@@ -542,6 +555,16 @@ void Keyspace::EmptyDatabasesInMemory() {
     if (options_.retire) options_.retire(std::move(old));
   }
   DefineIndexes(/*by_command=*/false);
+}
+
+void Keyspace::TakeDatabasesInMemory(Keyspace* from) {
+  for (std::unique_ptr<Database>& own : databases_) {
+    for (std::unique_ptr<Database>& other : from->databases_) {
+      if (own->in_memory && other->in_memory && own->physical == other->physical) own.swap(other);
+    }
+  }
+  DefineIndexes(/*by_command=*/false);
+  CountUsedDatabases();
 }
 
 Object* Keyspace::Apply(const Effect& effect, Object* existing) {

@@ -144,8 +144,13 @@ class Keyspace {
   Status Restore(std::string_view record_key, const std::string* record_value,
                  std::unique_ptr<Collection> collection);
 
+  // Deletes a key, if it exists, of a database that is in memory only.
+  void Erase(Database* database, const HashedKey& key);
   // Removes all keys of the databases that are in memory only.
   void EmptyDatabasesInMemory();
+  // Gives each of them the keys that `from` has under the same physical number. REQUIRES: `from`
+  // has the same slots and seed, and neither indexes nor leases.
+  void TakeDatabasesInMemory(Keyspace* from);
 
   // ---- For children; see data/split/inheritance.h. What `from` keeps for itself stays there.
   // Moves Database::boundary. The keys follow by Divide.

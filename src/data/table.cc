@@ -538,6 +538,11 @@ uint64_t BasicTable<Node>::Scan(uint64_t cursor, size_t count,
 }
 
 template <typename Node>
+uint64_t BasicTable<Node>::CursorOf(const HashedKey& key) {
+  return SlotCursor(key.slot) | PositionOf(key.hash);
+}
+
+template <typename Node>
 Node* BasicTable<Node>::Random(Rng* rng) const {
   if (size_ == 0) return nullptr;
   // The slot by rank, exactly; inside the slot by a random point of the hash range.

@@ -75,6 +75,8 @@ class BasicTable {
   uint64_t Scan(uint64_t cursor, size_t count, const std::function<void(Node*)>& visit) const;
   // The smallest cursor inside `slot`.
   static uint64_t SlotCursor(uint16_t slot) { return static_cast<uint64_t>(slot) << 48; }
+  // A scan has passed this key when its cursor is larger.
+  static uint64_t CursorOf(const HashedKey& key);
   static uint16_t CursorSlot(uint64_t cursor) { return static_cast<uint16_t>(cursor >> 48); }
 
   // An object chosen at random, each with nearly the same probability; nullptr when empty.

@@ -65,6 +65,7 @@ void Core::OpenLog(storage::LogThread* log) {
       log, [this] { durable_->Notify(); }, [this] { loop_.StandIn(); });
   loop_.OnErrand([this] { log_->Write(); });
   replicas_ = std::make_unique<replica::Host>(log_.get(), SystemClock(), this);
+  TakeBudget();
 }
 
 Status Core::AddPartition(std::unique_ptr<Partition> partition, const raft::GroupConfig& config,
@@ -260,6 +261,7 @@ void Core::Tick() {
   access().Tick();
   changed_keys().Tick(now_ms);
   change_polls_.Tick(now_ms);
+  TakeBudget();  // partitions come and go
   if (evictor().Tick()) next = std::min(next, now_ms + 1);
   // On a full disk the log gives room back as soon as the stores have what is in it.
   persister_->Pump(/*force=*/DiskIsFull());
@@ -268,8 +270,7 @@ void Core::Tick() {
   stats_.turns += times.turns;
   stats_.turn_ns += static_cast<uint64_t>(times.sum_ns);
   stats_.max_turn_ns = std::max(stats_.max_turn_ns, static_cast<uint64_t>(times.longest_ns));
-  rates_.Sample(now_ms, {stats_.commands_processed, stats_.input_bytes, stats_.output_bytes,
-                         stats_.turns, stats_.turn_ns});
+  rates_.Sample(now_ms, TotalsOf(stats_));
   if (number_ == 0) {
     engine_->SampleMemory();
     watch_.Look(now_ms);
@@ -405,6 +406,7 @@ void Core::ResumeLater(Client* client) {
 void Core::SetConfig(const Config& config) {
   config_ = config;
   engine_->ShareOptions(config);
+  TakeBudget();
   evictor().ConfigChanged();
   tracking_.Tick();
   access_.ConfigChanged();

@@ -25,6 +25,17 @@ CoreState::CoreState(Core* owner, Engine* engine, uint32_t number, const Config&
 
 CoreState::~CoreState() = default;
 
+void CoreState::TakeBudget() {
+  const uint64_t partitions = engine_->map().partitions().size();
+  budget_ = BudgetOf(config_, std::min<uint64_t>(engine_->cores(), partitions), partitions);
+  log_->LimitPending(budget_.undurable);
+  engine_->store_factory(number_).LimitMemory(
+      {.write_buffers = budget_.write_buffers, .block_cache = budget_.block_cache});
+  for (const auto& partition : partitions_) {
+    if (!partition->is_meta()) partition->replica()->SetRetainedBytes(budget_.retained_log);
+  }
+}
+
 void CoreState::Adopt(std::unique_ptr<Partition> partition) {
   if (partition->id() >= by_id_.size()) by_id_.resize(partition->id() + 1);
   by_id_[partition->id()] = partition.get();
@@ -67,7 +78,9 @@ void CoreState::FlushOutboxes() {
 
 void CoreState::PublishFigures() {
   keyspace_bytes_.store(KeyspaceBytesNow(), std::memory_order_relaxed);
-  victims_in_memory_.store(VictimsInMemoryNow(), std::memory_order_relaxed);
+  for (const EvictionRank rank : {EvictionRank::kMemory, EvictionRank::kCache}) {
+    victims_[static_cast<size_t>(rank)].store(VictimsNow(rank), std::memory_order_relaxed);
+  }
   if (config_.maxmemory_bytes != 0) {
     evictable_keys_.store(EvictableKeysNow(), std::memory_order_relaxed);
     next_victim_.store(NextVictimNow(), std::memory_order_relaxed);
@@ -213,15 +226,25 @@ bool CoreState::StoreIsBehind() const { return persister_->saturated(); }
 
 bool CoreState::MayEvict() const { return !engine_->counters().maxmemory_in_log; }
 
-bool CoreState::HasVictimsInMemory() const {
-  const MaxmemoryPolicy policy = config_.PolicyOf(/*in_memory=*/true);
-  if (MayTake(policy, VictimsInMemoryNow())) return true;
+bool CoreState::HasVictims(EvictionRank rank) const {
+  CHECK(rank != EvictionRank::kOther);
+  const MaxmemoryPolicy policy = config_.PolicyOf(rank);
+  if (MayTake(policy, VictimsNow(rank))) return true;
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
     const CoreState& other = engine_->core(i);
     if (&other == this) continue;
-    if (MayTake(policy, other.victims_in_memory_.load(std::memory_order_relaxed))) return true;
+    const VictimKind kind =
+        other.victims_[static_cast<size_t>(rank)].load(std::memory_order_relaxed);
+    if (MayTake(policy, kind)) return true;
   }
   return false;
+}
+
+EvictionRank CoreState::NextRank() const {
+  for (const EvictionRank rank : {EvictionRank::kMemory, EvictionRank::kCache}) {
+    if (HasVictims(rank)) return rank;
+  }
+  return EvictionRank::kOther;
 }
 
 // ---- Counters
@@ -248,11 +271,12 @@ uint64_t CoreState::EvictableKeysNow() const {
   return keys;
 }
 
-VictimsInMemory CoreState::VictimsInMemoryNow() const {
-  VictimsInMemory most = VictimsInMemory::kNone;
+VictimKind CoreState::VictimsNow(EvictionRank rank) const {
+  VictimKind most = VictimKind::kNone;
   for (const auto& partition : partitions_) {
-    if (partition->keyspace().map().in_memory == 0) continue;
-    most = std::max(most, partition->eviction().InMemory());
+    const uint32_t databases = rank == EvictionRank::kMemory ? partition->keyspace().map().in_memory
+                                                             : config_.cache_databases;
+    if (databases != 0) most = std::max(most, partition->eviction().VictimsOf(rank));
   }
   return most;
 }

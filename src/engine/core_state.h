@@ -16,6 +16,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -28,6 +29,7 @@
 #include "base/clock.h"
 #include "base/hlc.h"
 #include "config/config.h"
+#include "config/memory_budget.h"
 #include "engine/evictor.h"
 #include "engine/notify/changed_keys.h"
 #include "engine/stats/hot_keys.h"
@@ -134,7 +136,10 @@ class CoreState : public PartitionHost {
   uint64_t KeyspaceBytesNow() const;
   uint64_t EvictableKeysNow() const;
   int64_t NextVictimNow() const;
-  VictimsInMemory VictimsInMemoryNow() const;
+  VictimKind VictimsNow(EvictionRank rank) const;
+  // The rank whose keys go next at this node.
+  EvictionRank NextRank() const;
+  const MemoryBudget& budget() const { return budget_; }
 
   // ---- As of the last turn. Any thread.
   // Bytes of the keys of this core's partitions.
@@ -166,7 +171,7 @@ class CoreState : public PartitionHost {
   bool DiskIsFull() const final;
   bool StoreIsBehind() const final;
   bool MayEvict() const final;
-  bool HasVictimsInMemory() const final;
+  bool HasVictims(EvictionRank rank) const final;
   void TickSoon() final { WakeAt(1); }
   std::string_view WhyNoNewRecords() const final;
   bool AllRead(uint16_t version) const final;
@@ -214,7 +219,7 @@ class CoreState : public PartitionHost {
   void SendTxnMessage(uint32_t partition, TxnMessage message,
                       absl::AnyInvocable<void(PeerReply)> done) final;
   void HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
-                absl::AnyInvocable<void()> done) final;
+                absl::AnyInvocable<void(bool has_room)> done) final;
   void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;
   void RunSoon(absl::AnyInvocable<void()> task) final { Post(number_, std::move(task)); }
   void ContinueSoon(Partition* partition) final;
@@ -240,9 +245,13 @@ class CoreState : public PartitionHost {
   // The earliest time for which other holders of the core lock have asked for a Tick; 0: none has.
   int64_t TakeDeferredTickMs() { return std::exchange(deferred_tick_ms_, 0); }
 
+  // Sizes the buffers by maxmemory and the present partitions.
+  void TakeBudget();
+
   Engine* const engine_;
   const uint32_t number_;
   Config config_;
+  MemoryBudget budget_;  // from when the log is open
   CoreStats stats_;
   bool draining_ = false;  // until the process ends: other cores may still want something
   std::vector<std::unique_ptr<net::Outbox>> outboxes_;  // by core; made at the first turn
@@ -283,7 +292,7 @@ class CoreState : public PartitionHost {
   std::atomic<uint64_t> evictable_keys_{0};
   std::atomic<int64_t> next_victim_{kNoVictim};
   // Updated whatever the options say, since another core may get new options first.
-  std::atomic<VictimsInMemory> victims_in_memory_{VictimsInMemory::kNone};
+  std::array<std::atomic<VictimKind>, 2> victims_{};  // by rank, but for the last
   std::atomic<uint64_t> receipt_bytes_{0};
   std::atomic<uint64_t> log_bytes_{0};
   std::atomic<uint64_t> disk_claim_{0};

@@ -21,6 +21,7 @@ Engine::Engine(const Config& config, const CommandTable* table, EngineHost* host
 
 void Engine::ShareOptions(const Config& config) {
   resident_memory_bytes_ = config.resident_memory_bytes;
+  ReturnMemorySoon(config.maxmemory_bytes != 0);
   encoding_limits_.hash_entries = static_cast<uint64_t>(config.hash_max_listpack_entries);
   encoding_limits_.hash_bytes = static_cast<uint64_t>(config.hash_max_listpack_value);
   encoding_limits_.set_integers = static_cast<uint64_t>(config.set_max_intset_entries);

@@ -102,7 +102,8 @@ class Engine {
   data::CollectionOptions collection_options() const {
     return {identity_.hash_seed, &encoding_limits_};
   }
-  // Has new objects, on every core, keep to the limits of this configuration. Any thread.
+  // Has new objects, on every core, and the allocator keep to the limits of this configuration. Any
+  // thread.
   void ShareOptions(const Config& config);
   // Of this node and those that it hears from.
   PublishedRevision& published_revision() { return published_revision_; }

@@ -21,8 +21,6 @@ namespace {
 // What a start may need at once: the tables of what two of LevelDB's logs hold, 32 MB each, and
 // the log's share.
 constexpr uint64_t kMaxBallastBytes = uint64_t{128} << 20;
-// Reading from a core's clients stops while the log has this much of it that is not durable yet.
-constexpr uint64_t kMaxUndurableBytes = uint64_t{128} << 20;
 
 }  // namespace
 
@@ -196,7 +194,7 @@ Status Engine::OpenLog() {
   options.notes_applied = true;
   options.old_segments = recovery_.old_segments;
   storage::LogOptions log_options;
-  log_options.max_pending_bytes = kMaxUndurableBytes;
+  log_options.max_pending_bytes = kMostUndurableBytes;
   if (config_.log_writer == LogWriter::kCore) log_options.quick_frame_ns = INT64_MAX;
   if (!config_.log_archive_dir.empty()) {
     RETURN_IF_ERROR(fs->CreateDirectory(directory_->wal_path()));

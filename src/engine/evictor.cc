@@ -20,18 +20,20 @@ bool OverMaxmemory(const CoreState& core) {
   return limit != 0 && core.UsedMemory() > limit;
 }
 
-bool HasDatabaseInMemory(const CoreState& core) {
-  return std::ranges::any_of(core.partitions(),
+bool HasSeveralRanks(const CoreState& core) {
+  return core.config().cache_databases != 0 ||
+         std::ranges::any_of(core.partitions(),
                              [](const auto& one) { return one->keyspace().map().in_memory != 0; });
 }
 
-// Whether the core has keys on disk that wait only for keys in memory, which another core is about
-// to evict or has just evicted. A script may keep that core from it, so the hope has a limit.
+// Whether the core has keys on disk that wait only for keys of an earlier rank, which another core
+// is about to evict or has just evicted. A script may keep that core from it, so the hope has a
+// limit.
 bool HoldsKeysBack(const CoreState& core) {
   const uint64_t limit = core.config().maxmemory_bytes;
-  return HasDatabaseInMemory(core) && core.MayEvict() && core.UsedMemory() <= limit + limit / 2 &&
+  return HasSeveralRanks(core) && core.MayEvict() && core.UsedMemory() <= limit + limit / 2 &&
          std::ranges::any_of(core.partitions(), [](const auto& one) {
-           return one->ready() && one->eviction().VictimsOnDisk() > 0;
+           return one->ready() && one->eviction().HasVictimsOnDisk();
          });
 }
 
@@ -81,7 +83,7 @@ bool Evictor::Tick() {
 }
 
 bool Evictor::GoesFirst(int64_t victim, int64_t limit) const {
-  const MaxmemoryPolicy policy = core_->config().PolicyOf(core_->HasVictimsInMemory());
+  const MaxmemoryPolicy policy = core_->config().PolicyOf(core_->NextRank());
   return engine::GoesFirst(victim, limit, policy, core_->clock().WallMs(),
                            core_->clock().MonotonicNs());
 }
@@ -92,7 +94,7 @@ Evicted Evictor::EvictHere(const Partition* except, size_t max_keys, int64_t lim
   Evicted all{.keys = 0, .exhausted = true};
   if (!OverMaxmemory(*core_)) return {.keys = 0, .exhausted = false};
   const LatencyTimer timer(core_, "eviction-cycle");
-  const bool took_from_memory = core_->HasVictimsInMemory();
+  const EvictionRank rank = core_->NextRank();
   std::vector<Partition*> partitions;
   for (const auto& partition : core_->partitions()) {
     // The meta partition holds the cluster's own records, which must stay.
@@ -110,8 +112,8 @@ Evicted Evictor::EvictHere(const Partition* except, size_t max_keys, int64_t lim
     if (!OverMaxmemory(*core_)) break;
   }
   all.exhausted = partitions.empty();
-  // The last keys in memory have gone, so partitions that had none may give keys on disk now.
-  if (all.exhausted && took_from_memory && !core_->HasVictimsInMemory()) {
+  // The last keys of a rank have gone, so partitions that had none may give those of the next.
+  if (all.exhausted && core_->NextRank() > rank) {
     const Evicted more = EvictHere(except, max_keys - all.keys, limit);
     return {.keys = all.keys + more.keys, .exhausted = more.exhausted};
   }
@@ -159,8 +161,8 @@ void Evictor::Ask(uint32_t number) {
   core_->Post(number, [home, other] {
     const bool exhausted = other->evictor().EvictHere(nullptr, kMaxEvictedPerRequest).exhausted &&
                            !HoldsKeysBack(*other);
-    // A count of keys on disk says nothing about a later one of keys in memory.
-    const uint64_t keys = HasDatabaseInMemory(*other) ? 0 : other->EvictableKeysNow();
+    // A count of one rank's keys says nothing about a later one of another's.
+    const uint64_t keys = HasSeveralRanks(*other) ? 0 : other->EvictableKeysNow();
     other->Post(home->number(), [home, number = other->number(), exhausted, keys] {
       home->evictor().Answered(number, exhausted, keys);
     });

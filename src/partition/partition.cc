@@ -542,7 +542,7 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
 void Partition::NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t now_ns) {
   const Config& config = host_->config();
   if (is_new) eviction_.NoteNewKey(db, *object);
-  if (!IsLfu(config.PolicyOf(keyspace_->map().IsInMemory(db)))) {
+  if (!IsLfu(config.PolicyOf(config.RankOf(db, keyspace_->map().IsInMemory(db))))) {
     object->accessed = LruClockAt(now_ns);
   } else if (is_new) {
     object->accessed = LfuAccess(kLfuInitial, now_ns);

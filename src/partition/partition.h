@@ -19,6 +19,7 @@
 //     Histories     keys with a past               Latches          slots that others wait for
 //     Participant   distributed transactions       WaitQueue        requests that can't run yet
 //     Handover      keys in memory at a transfer   IndexUpkeep      search indexes
+//     ArrivedKeys   the same, at the next leader
 //     Notes         replies in the log             DeferredReplies  long searches
 //     FormerTerm    replies after stepping down
 //
@@ -54,6 +55,7 @@
 #include "partition/index_upkeep.h"
 #include "partition/key_sample.h"
 #include "partition/leadership.h"
+#include "partition/memory/arrived_keys.h"
 #include "partition/memory/cold_values.h"
 #include "partition/memory/eviction.h"
 #include "partition/memory/handover.h"
@@ -131,9 +133,10 @@ class Partition : public replica::StateMachine {
   FormerTerm& former_term() { return former_term_; }
   const FormerTerm& former_term() const { return former_term_; }
   Eviction& eviction() { return eviction_; }
-  MaxmemoryPolicy PolicyOf(uint32_t db) const {
-    return host_->config().PolicyOf(keyspace_->map().IsInMemory(db));
+  EvictionRank RankOf(uint32_t db) const {
+    return host_->config().RankOf(db, keyspace_->map().IsInMemory(db));
   }
+  MaxmemoryPolicy PolicyOf(uint32_t db) const { return host_->config().PolicyOf(RankOf(db)); }
   WaitQueue& queue() { return queue_; }
   LongRuns& runs() { return runs_; }
   WaitingRequests& waits() { return waits_; }
@@ -143,6 +146,7 @@ class Partition : public replica::StateMachine {
   const Histories& histories() const { return histories_; }
   KeySample& sample() { return sample_; }
   Handover& handover() { return handover_; }
+  ArrivedKeys& arrived_keys() { return arrived_keys_; }
   IndexUpkeep& indexes() { return indexes_; }
   Latches& latches() { return latches_; }
   Participant& participant() { return participant_; }
@@ -301,7 +305,8 @@ class Partition : public replica::StateMachine {
   const data::Keyspace& keyspace() const { return *keyspace_; }
   // Bytes that its keys take, with copies that are on their way into memory.
   uint64_t MemoryBytes() const {
-    return keyspace_->MemoryBytes() + values_.copies().expected_bytes();
+    return keyspace_->MemoryBytes() + values_.copies().expected_bytes() +
+           arrived_keys_.MemoryBytes();
   }
   replica::Replica* replica() { return replica_; }
   const txn::WatchTable& watches() const { return watches_; }
@@ -330,6 +335,7 @@ class Partition : public replica::StateMachine {
   friend class Participant;
   friend class Workspace;
   friend class Handover;
+  friend class ArrivedKeys;
   friend class Histories;
   friend class LongRuns;
   friend class Receipts;
@@ -570,6 +576,7 @@ class Partition : public replica::StateMachine {
   Latches latches_{this, host_, &expirer_, &load_};
   Participant participant_{this, host_};
   Handover handover_{this, host_};
+  ArrivedKeys arrived_keys_{this, host_};
   IndexUpkeep indexes_{this, host_};
   DeferredReplies deferred_;
   Sessions sessions_;

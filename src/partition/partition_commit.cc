@@ -33,10 +33,11 @@ bool Partition::ProposeEarly() {
   ProposeBatch();
   if (keyspace_->has_indexes()) indexes_.Schedule();
   return batch_.empty() && !runs_.holds_batch() && key_events_.empty() && announcements_.empty() &&
-         !reads_.round_used() && !leadership_.leaves();
+         !reads_.round_used() && !leadership_.leaves() && !handover_.is_copying();
 }
 
 void Partition::TurnEnd() {
+  if (handover_.is_copying()) handover_.Continue();
   if (leadership_.leaves()) TransferLeadership();
   for (const auto& waiter : std::exchange(announcements_, {})) waiter->OnGateOpen();
   ProposeBatch();
@@ -50,9 +51,10 @@ void Partition::TurnEnd() {
 int64_t Partition::Tick() {
   const int64_t now_ms = host_->clock().MonotonicMs();
   apply_queue_.Tick(now_ms);
-  // No node could take over when it was tried last, or the wait for a handover may be over.
-  if (leadership_.gives_up() || handover_.is_sent()) host_->NeedsTurnEnd(this);
-  handover_.Tick(now_ms);
+  // No node could take over when it was tried last.
+  if (leadership_.gives_up()) host_->NeedsTurnEnd(this);
+  handover_.Tick();
+  arrived_keys_.Tick(now_ms);
   reads_.Tick(now_ms);
   bool more = values_.DropValues();
   more |= keyspace_->Divide(keyspace_->has_indexes() ? indexes_.MostDivided() : kDividedPerTick);

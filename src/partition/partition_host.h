@@ -19,6 +19,7 @@
 #include "data/store/persist.h"
 #include "data/store/record.h"
 #include "partition/memory/cold_value.h"
+#include "partition/memory/parcel.h"
 #include "partition/stats.h"
 #include "partition/wait/blocking.h"
 #include "raft/types.h"
@@ -93,8 +94,9 @@ class PartitionHost {
   virtual bool EvictLessUsed(class Partition* /*asking*/, size_t /*max_keys*/) { return false; }
   // False while maxmemory or its policy may be older than what this node has acknowledged.
   virtual bool MayEvict() const { return true; }
-  // Whether any partition of this node has keys in a database in memory that may be evicted.
-  virtual bool HasVictimsInMemory() const { return false; }
+  // Whether any partition of this node has keys of this rank that the policy may take, whichever
+  // node leads. REQUIRES: it isn't the last rank.
+  virtual bool HasVictims(EvictionRank /*rank*/) const { return false; }
   virtual bool ActiveExpireEnabled() const = 0;
   // Bytes of memory that receipts take on this node, all cores together
   // (partition/reply/receipts.h).
@@ -186,10 +188,11 @@ class PartitionHost {
   // `done` gets the reply later, on this loop, and never from code that is using a partition.
   virtual void SendTxnMessage(uint32_t /*partition*/, TxnMessage /*message*/,
                               absl::AnyInvocable<void(PeerReply)> /*done*/) {}
-  // Takes the bytes to Handover::Receive of the partition at that node. `done` is called later, on
-  // this loop, if that node answers.
+  // Takes the bytes to ArrivedKeys::Receive of the partition at that node. `done` is called later,
+  // on this loop, with its result, if that node answers.
   virtual void HandOver(uint32_t /*partition*/, raft::NodeId /*to*/, std::string_view /*bytes*/,
-                        absl::AnyInvocable<void()> /*done*/) {}
+                        absl::AnyInvocable<void(bool has_room)> /*done*/) {}
+  virtual ParcelSizes parcel_sizes() const { return {}; }
   // Tells the partitions that have keys of a session that it has ended here. The deletion may yet
   // be lost.
   virtual void SessionEnded(const data::SessionId& /*session*/) {}

@@ -77,7 +77,7 @@ bool Partition::LeadIfReady() {
   open_index_ = replica_->last_index() + 1;
   values_.NoteFollowed(keyspace_->max_revision());
   revisions_->Observe(std::max(keyspace_->max_revision(), keyspace_->marks().until));
-  handover_.Adopt();
+  arrived_keys_.Adopt();
   revisions_->Publish();
   if (!std::exchange(has_leader_state_, false)) keyspace_->RestartLeases();
   // A round tells the others at once that earlier terms are over, which their lost writes wait for.
@@ -174,6 +174,7 @@ void Partition::ForgetUncommitted() {
   unlogged_.Clear();
   histories_.ForgetUncommitted();
   notes_.ForgetAfter(applied_index_);
+  handover_.DropCopy();
   keyspace_->EmptyDatabasesInMemory();
   ForgetKeyEvents(/*only_open=*/false);
   load_.failed_proposals += proposed_.size();
@@ -219,6 +220,7 @@ void Partition::TakeRebuilt(Rebuilt* rebuilt) {
   CHECK(memory_ == Memory::kReadAgain);
   if (rebuilt->keyspace != nullptr) {
     if (leadership_.leads()) LoseDatabasesInMemory();
+    handover_.DropCopy();
     keyspace_.swap(rebuilt->keyspace);
     // A request was undone. Leases of shared locks don't run in a keyspace that was just loaded.
     if (leadership_.leads()) keyspace_->RestartLeases();

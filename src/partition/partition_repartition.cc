@@ -91,6 +91,7 @@ void Partition::Decline(uint32_t repartition) {
 }
 
 Partition::ParentState Partition::HandOff() {
+  handover_.DropCopy();
   ParentState parent_state{std::exchange(keyspace_, NewKeyspace()), waits_.ForgetServed(),
                            std::exchange(watches_, {}), leadership_.leads()};
   parent_state.keyspace->loaded_ends = histories_.recent().Ends();

@@ -71,6 +71,11 @@ void CoreStats::CountError(std::string_view text) {
   }
 }
 
+uint64_t CoreStats::OomReplies() const {
+  const auto it = errors.find("OOM");
+  return it == errors.end() ? 0 : it->second;
+}
+
 void CoreStats::Merge(const CoreStats& other) {
   if (commands.size() < other.commands.size()) commands.resize(other.commands.size());
   for (size_t i = 0; i < other.commands.size(); ++i) {

@@ -134,6 +134,7 @@ struct CoreStats {
 
   // Counts an error reply by the word it begins with; at most 128 different words are kept.
   void CountError(std::string_view text);
+  uint64_t OomReplies() const;
   void CountLostWrite(LostWrite verdict) { ++lost_writes[static_cast<size_t>(verdict)]; }
   void Merge(const CoreStats& other);
   // CONFIG RESETSTAT.

@@ -31,6 +31,7 @@ class Group::Core {
   void Link(uint64_t index) { linked_ = std::max(linked_, index); }
   void NoteCommitted(LogPosition entry) { noted_commit_ = entry; }
   void SetGeography(Geography geography) { geography_ = geography; }
+  void SetRetainedBytes(uint64_t bytes) { config_.max_retained_bytes = bytes; }
 
   // What Group's accessors read.
   Standing standing() const;
@@ -255,7 +256,7 @@ class Group::Core {
     Membership membership;
   };
 
-  const GroupConfig config_;
+  GroupConfig config_;
   Geography geography_;
   bool is_retired_ = false;
   // The last committed configuration and all behind it; the last one is in force.

@@ -136,6 +136,7 @@ void Group::Step(const Event& event, Update* out) { core_->Step(event, out); }
 void Group::Link(uint64_t index) { core_->Link(index); }
 void Group::NoteCommitted(LogPosition entry) { core_->NoteCommitted(entry); }
 void Group::SetGeography(Geography geography) { core_->SetGeography(geography); }
+void Group::SetRetainedBytes(uint64_t bytes) { core_->SetRetainedBytes(bytes); }
 
 NodeId Group::self() const { return core_->config().self; }
 Role Group::role() const { return core_->standing().role; }

@@ -94,6 +94,8 @@ class Group {
   // learned elsewhere.
   void NoteCommitted(LogPosition entry);
   void SetGeography(Geography geography);
+  // Changes GroupConfig::max_retained_bytes.
+  void SetRetainedBytes(uint64_t bytes);
 
   NodeId self() const;
   Role role() const;

@@ -113,6 +113,7 @@ class Replica {
   void Leave(uint64_t removed_at);
 
   void SetGeography(raft::Geography geography) { group_->SetGeography(geography); }
+  void SetRetainedBytes(uint64_t bytes) { group_->SetRetainedBytes(bytes); }
   // See raft::Group::Link.
   void Link(uint64_t index) { group_->Link(index); }
   // See raft::Group::NoteCommitted. Ignored while frozen, when MayLeave has to keep its answer.

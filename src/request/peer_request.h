@@ -64,7 +64,7 @@ enum class PeerRequestType : uint8_t {
   kMultiPartitionExec = 6,
   kDistributed = 7,  // a step of a distributed transaction. Its one reply is a TxnAnswer
   // For a follower, which is about to lead. The one argument of its one command is for
-  // Handover::Receive.
+  // ArrivedKeys::Receive.
   kHandover = 8,
 };
 

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "cluster/meta/users.h"
 #include "commands/table.h"
+#include "config/config_forms.h"
 #include "net/address.h"
 #include "net/listener.h"
 #include "server/certificates.h"
@@ -132,11 +133,13 @@ Status CheckTogether(const engine::Config& config) {
   if (!config.HasClientPort() && config.unixsocket.empty()) {
     return Contradiction("port and tls-port are both 0: clients need one of them, or a unixsocket");
   }
-  for (const uint32_t db : config.memory_databases) {
-    if (db < config.databases) continue;
-    return Contradiction(fmt::format(
-        "memory-databases has {}, and databases are from 0 to {}: raise the option databases", db,
-        config.databases - 1));
+  if (const Status lists = engine::CheckDatabaseLists(config); !lists.ok()) {
+    return Contradiction(lists.message());
+  }
+  if (config.all_databases_in_memory && config.etcd_port != 0) {
+    return Contradiction(
+        "memory-databases is all, but etcd-port needs database 0 on disk: name the other databases "
+        "by their numbers");
   }
   for (const std::string& command : config.disabled_commands) {
     engine::AclUser user("default", /*all_channels=*/true);
@@ -195,6 +198,26 @@ void RemarkOnUnused(const engine::Config& config, Faults* faults) {
   for (const auto& [name, is_given] : given) {
     if (is_given) faults->Remark(std::string(name) + " has no effect without a cluster-port");
   }
+}
+
+void RemarkOnCaches(const engine::Config& config, bool is_for_redis, Faults* faults) {
+  if (config.maxmemory_policy == engine::MaxmemoryPolicy::kNoEviction) return;
+  if (config.cache_databases != 0) {
+    return faults->Remark(
+        "maxmemory-policy evicts keys of the other databases, too, once cache-databases are empty: "
+        "to keep all of them, make it noeviction");
+  }
+  // Redis keeps no log unless it is told to.
+  const std::optional<std::string> appendonly = faults->Given("appendonly");
+  bool keeps_log = !(is_for_redis && faults->WasGiven("save") && config.save.empty());
+  if (appendonly.has_value()) (void)engine::ReadYesNo(*appendonly, &keeps_log);
+  if (keeps_log || config.MemoryDatabases() != 0) return;
+  faults->Remark(
+      "these options make Redis a cache in memory, but Holdfast writes every key to disk. For a "
+      "cache that a restart empties, add --memory-databases all; LOCK and ONCE then have no "
+      "database, and locks made by SET may be evicted or lost. To keep locks and queues safe "
+      "beside "
+      "a cache, see cache-databases");
 }
 
 void RemarkOnPlaces(const engine::Config& config, Faults* faults) {

@@ -13,6 +13,10 @@ Status CheckTogether(const engine::Config& config);
 // Remarks on options that have no effect without others, and on data of Redis in a new `dir`.
 void RemarkOnUnused(const engine::Config& config, Faults* faults);
 
+// Remarks on options that describe a cache, but don't make the one that they suggest.
+// `is_for_redis`: they may be those of a Redis, since no file of Holdfast's own has them.
+void RemarkOnCaches(const engine::Config& config, bool is_for_redis, Faults* faults);
+
 // Remarks on directories that are written to long after the start, and that the server can't write
 // to.
 void RemarkOnPlaces(const engine::Config& config, Faults* faults);

@@ -328,6 +328,7 @@ Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* c
         "all addresses. For those write: bind * -::*");
   }
   RemarkOnUnused(loaded.config, &faults);
+  RemarkOnCaches(loaded.config, /*is_for_redis=*/is_redis_conf || !file.has_value(), &faults);
   if (line.action == Action::kCheck) {
     // Where a value is wrong, what depends on it would be as well.
     if (faults.All().ok()) CheckAll(loaded.config, &faults);

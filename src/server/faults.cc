@@ -7,7 +7,7 @@ namespace holdfast::server {
 
 Status ApplyOption(engine::Config* config, const std::string& where, const engine::Option& option,
                    std::string_view value, Faults* faults) {
-  faults->NoteGiven(option.name);
+  faults->NoteGiven(option.name, value);
   std::string note;
   const Status status = engine::TakeOption(config, option, value, &note);
   if (!note.empty()) faults->Remark(where + ": " + note);

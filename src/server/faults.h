@@ -1,7 +1,8 @@
 // What is wrong with the configuration, and what else is to be said of it. Main thread.
 #pragma once
 
-#include <set>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,14 +30,21 @@ class Faults {
   void Remark(std::string remark) { remarks_.push_back(std::move(remark)); }
   std::vector<std::string> TakeRemarks() { return std::move(remarks_); }
   // The names of options and of Redis's directives that were given, in any place.
-  void NoteGiven(std::string_view name) { given_.emplace(name); }
+  void NoteGiven(std::string_view name, std::string_view value) {
+    given_[std::string(name)] = value;
+  }
   bool WasGiven(std::string_view name) const { return given_.contains(name); }
+  // The value that counts; nullopt: there is none.
+  std::optional<std::string> Given(std::string_view name) const {
+    const auto it = given_.find(name);
+    return it == given_.end() ? std::nullopt : std::optional(it->second);
+  }
 
  private:
   const bool find_all_;
   std::string lines_;
   std::vector<std::string> remarks_;
-  std::set<std::string, std::less<>> given_;
+  std::map<std::string, std::string, std::less<>> given_;
 };
 
 // Sets an option to what a person has written at `where` (a file and its line, a flag or a

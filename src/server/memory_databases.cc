@@ -1,12 +1,10 @@
 #include "server/memory_databases.h"
 
-#include <algorithm>
+#include <bit>
 #include <chrono>
-#include <functional>
 #include <future>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "base/log.h"
 #include "dispatch/internal_client.h"
@@ -23,7 +21,7 @@ constexpr uint64_t kLookAgainMs = 500;
 
 void LogInMemory(const engine::Config& config, uint32_t db) {
   constexpr std::string_view kLoss = "a restart or a failover empties it";
-  if (std::ranges::count(config.memory_databases, db) > 0) {
+  if ((config.MemoryDatabases() >> db & 1) != 0) {
     LogNotice("database {} is in memory only: {}", db, kLoss);
   } else {
     LogWarning(
@@ -41,6 +39,11 @@ void LogInMemory(const engine::Config& config, uint32_t db) {
 // as long as the core runs. `logged`: the bits of the databases that the log says are in memory.
 void LogDatabasesInMemory(engine::Core* core, uint32_t logged) {
   const uint32_t in_memory = core->engine().DatabasesInMemory();
+  if (logged == 0 && core->config().all_databases_in_memory &&
+      in_memory == core->config().MemoryDatabases()) {
+    LogNotice("all databases are in memory only: a restart or a failover empties them");
+    logged = in_memory;
+  }
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     if (((in_memory ^ logged) >> db & 1) == 0) continue;
     if ((in_memory >> db & 1) != 0) {
@@ -56,32 +59,35 @@ void LogDatabasesInMemory(engine::Core* core, uint32_t logged) {
 class MemoryDatabaseRequests : public std::enable_shared_from_this<MemoryDatabaseRequests> {
  public:
   MemoryDatabaseRequests(engine::Core* core, std::promise<void> done)
-      : core_(core), client_(core), left_(core->config().memory_databases), done_(std::move(done)) {
-    std::ranges::sort(left_, std::greater());
-  }
+      : core_(core),
+        client_(core),
+        left_(core->config().MemoryDatabases()),
+        done_(std::move(done)) {}
 
   void AskNext() {
-    if (left_.empty()) {
+    if (left_ == 0) {
       LogDatabasesInMemory(core_, /*logged=*/0);
       return done_.set_value();
     }
-    if (!core_->WhyNoDatabase(left_.back()).empty()) {  // until all nodes are upgraded
+    if (!core_->WhyNoDatabase(next()).empty()) {  // until all nodes are upgraded
       return core_->RunAfter(kAskAgainMs, [self = shared_from_this()] { self->AskNext(); });
     }
-    client_.db = left_.back();
+    client_.db = next();
     client_.Call({"FLUSHDB", "MEMORY", "IFEMPTY"},
                  [self = shared_from_this()](const resp::Reply& reply) { self->Take(reply); });
   }
 
  private:
+  uint32_t next() const { return static_cast<uint32_t>(std::countr_zero(left_)); }
+
   void Take(const resp::Reply& reply) {
     const bool asks_again =
         reply.is_error() && (engine::SaysUndone(reply.string) || engine::SaysInDoubt(reply.string));
     if (!asks_again) {
       if (reply.is_error()) {
-        LogWarning("memory-databases: database {} stays on disk: {}", left_.back(), reply.string);
+        LogWarning("memory-databases: database {} stays on disk: {}", next(), reply.string);
       }
-      left_.pop_back();
+      left_ &= ~(1u << next());
     }
     // Later: the client that has brought the reply may go away with this object.
     core_->RunAfter(asks_again ? kAskAgainMs : 0, [self = shared_from_this()] { self->AskNext(); });
@@ -89,7 +95,7 @@ class MemoryDatabaseRequests : public std::enable_shared_from_this<MemoryDatabas
 
   engine::Core* const core_;
   engine::InternalClient client_;
-  std::vector<uint32_t> left_;
+  uint32_t left_;  // a bit for each database
   std::promise<void> done_;
 };
 

@@ -17,10 +17,12 @@
 #include "admin/all_nodes.h"
 #include "admin/history.h"
 #include "admin/save.h"
+#include "base/control_groups.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "cluster/members/bootstrap.h"
 #include "commands/table.h"
+#include "config/memory_budget.h"
 #include "engine/version.h"
 #include "http/ask.h"
 #include "net/address.h"
@@ -38,6 +40,9 @@ namespace {
 constexpr int64_t kHandOverMs = 2000;
 constexpr uint64_t kHandOverTickMs = 10;
 constexpr int64_t kLetGoMs = 1000;
+
+// How the names of the options begin that say when keys are evicted, and which.
+constexpr std::string_view kEvictionOptions[] = {"maxmemory", "memory-databases", "cache-"};
 
 constexpr int64_t kLearnUsersMs = 2000;
 constexpr uint64_t kAwaitTickMs = 20;
@@ -68,6 +73,18 @@ void TellOfRedisFiles(const engine::Config& config) {
                path, path, address);
     return;
   }
+}
+
+// The kernel kills a process that passes the limit of its container or service.
+void WarnOfMemoryLimit(const engine::Core& core) {
+  if (core.config().maxmemory_bytes != 0) return;
+  const uint64_t limit = ControlGroups().MemoryLimit();
+  if (limit == 0) return;
+  const uint64_t fits = engine::MaxmemoryWithin(limit, core.engine().in_cluster());
+  LogWarning(
+      "this process may use {}mb of memory, and is killed above that, but maxmemory is 0. Set "
+      "maxmemory to {}mb, so that it refuses writes or evicts keys in time",
+      limit >> 20, std::max<uint64_t>(fits >> 20, 1));
 }
 
 // A disk that hangs keeps threads that nothing can end. What was acknowledged is in the log.
@@ -167,6 +184,7 @@ Status Server::Start() {
   TellOfDoors(config, open);
   if (site_ != nullptr) site_->Open(engine_.get());
   TellOfHiddenKeys();
+  engine_->core(0).PostFromAnyThread([this] { WarnOfMemoryLimit(engine_->core(0)); });
   if (engine_->identity().boot == 1) TellOfRedisFiles(config);
   engine_->core(0).PostFromAnyThread([this] { repairer_->AllowRestart(); });
   TellServiceManager("READY=1\nSTATUS=Serves clients");
@@ -201,8 +219,9 @@ void Server::MakeServices(cluster::UserMap own_users) {
       cluster::UnappliedRevision(engine_->meta(), script::kLibraryPrefix);
   engine_->counters().maxmemory_in_log =
       engine_->meta().replica()->group().is_damaged() ||
-      cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("maxmemory")) != 0 ||
-      cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("memory-databases")) != 0;
+      std::ranges::any_of(kEvictionOptions, [this](std::string_view prefix) {
+        return cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey(prefix)) != 0;
+      });
   reshaper_ = std::make_unique<cluster::Reshaper>(engine_.get(), cluster_.get());
   services_.reshaper = reshaper_.get();
   repairer_ = std::make_unique<cluster::Repairer>(engine_.get(), cluster_.get(), [this] {
@@ -493,15 +512,24 @@ void Server::LearnUsers() {
 }
 
 // Hands leadership to other nodes before this one stops serving, so that no request waits for an
-// election. Gives up after a while: the others then elect leaders by their timeouts.
+// election. Gives up a while after keys in memory were last being copied: the others then elect
+// leaders by their timeouts.
 void Server::HandOver() {
+  using Leaving = cluster::Cluster::Leaving;
   if (cluster_ == nullptr) return;
-  int64_t ticks_left = kHandOverMs / static_cast<int64_t>(kHandOverTickMs);
+  const int64_t begin_ms = SystemClock()->MonotonicMs();
+  int64_t give_up_ms = begin_ms + kHandOverMs;
   net::Timer timer(&loop_);
   timer.Start(0, kHandOverTickMs, [&] {
-    bool done = true;
-    OnEveryCore([&](engine::Core& core, CoreSide&) { done &= cluster_->HandOver(core); });
-    if (done || --ticks_left <= 0) loop_.Stop();
+    const int64_t now_ms = SystemClock()->MonotonicMs();
+    Leaving leaving = Leaving::kDone;
+    OnEveryCore([&](engine::Core& core, CoreSide&) {
+      const int64_t copy_until_ms = begin_ms + core.config().handover_timeout_s * 1000;
+      const Leaving here = cluster_->HandOver(core, copy_until_ms);
+      if (here == Leaving::kCopies && now_ms < copy_until_ms) give_up_ms = now_ms + kHandOverMs;
+      leaving = std::max(leaving, here);
+    });
+    if (leaving == Leaving::kDone || now_ms >= give_up_ms) loop_.Stop();
   });
   loop_.Run();
 }

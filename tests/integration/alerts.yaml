@@ -17,6 +17,8 @@ tests:
       - {series: 'holdfast_log_archive_status{job="holdfast", instance="a"}', values: '1x60'}
       - {series: 'redis_memory_used_bytes{job="holdfast", instance="a"}', values: '99x60'}
       - {series: 'redis_memory_max_bytes{job="holdfast", instance="a"}', values: '0x60'}
+      - {series: 'holdfast_mem_evictable_keys_bytes{job="holdfast", instance="a"}', values: '0x60'}
+      - {series: 'holdfast_oom_replies_total{job="holdfast", instance="a"}', values: '3x60'}
     alert_rule_test:
       - {eval_time: 1h, alertname: HoldfastNodeDown}
       - {eval_time: 1h, alertname: HoldfastNoLeader}
@@ -28,6 +30,7 @@ tests:
       - {eval_time: 1h, alertname: HoldfastDiskFillsUp}
       - {eval_time: 1h, alertname: HoldfastLogArchiveFails}
       - {eval_time: 1h, alertname: HoldfastMemoryFull}
+      - {eval_time: 1h, alertname: HoldfastWritesRefused}
   - name: Nothing is
     interval: 1m
     input_series:
@@ -47,6 +50,10 @@ tests:
       - {series: 'holdfast_disk_reserve_bytes', values: '268435456x60'}
       - {series: 'redis_memory_used_bytes{job="holdfast"}', values: '95x60'}
       - {series: 'redis_memory_max_bytes{job="holdfast"}', values: '100x60'}
+      # A small cache goes on evicting beside a queue that fills the memory.
+      - {series: 'holdfast_mem_evictable_keys_bytes{job="holdfast"}', values: '2x60'}
+      - {series: 'redis_evicted_keys_total{job="holdfast"}', values: '0+5x60'}
+      - {series: 'holdfast_oom_replies_total{job="holdfast"}', values: '0x55 1x4'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 59m
@@ -61,6 +68,7 @@ tests:
           - {labels: '{alertname="HoldfastDiskFillsUp"}', value: 1}
           - {labels: '{alertname="HoldfastLogArchiveFails"}', value: 1}
           - {labels: '{alertname="HoldfastMemoryFull"}', value: 1}
+          - {labels: '{alertname="HoldfastWritesRefused"}', value: 1}
   - name: One disk rots, the other doesn't
     interval: 5m
     input_series:
@@ -98,7 +106,8 @@ tests:
       - {series: 'holdfast_disk_reserve_bytes', values: '268435456x10'}
       - {series: 'redis_memory_used_bytes{job="holdfast"}', values: '100x10'}
       - {series: 'redis_memory_max_bytes{job="holdfast"}', values: '100x10'}
-      - {series: 'redis_evicted_keys_total{job="holdfast"}', values: '0+5x10'}
+      - {series: 'holdfast_mem_evictable_keys_bytes{job="holdfast"}', values: '80x10'}
+      - {series: 'holdfast_oom_replies_total{job="holdfast"}', values: '0x10'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 10m

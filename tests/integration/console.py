@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The page for people, in a real browser."""
 
+import itertools
 import re
 
 from backups import take
@@ -355,6 +356,37 @@ def a_follower_shows_the_cluster_and_its_state():
         equal((browser.run("return document.title"), browser.complaints()), ("Holdfast", []))
         follower.kill()
         state_is("down", "doesn’t answer")
+
+
+@long
+@test(120)
+def a_full_cache_is_green_and_refused_writes_are_red():
+    server = RestServer(maxmemory="20mb", memory_databases=1, memory_databases_policy="allkeys-lru")
+    with server.client() as c, server.client(db=1) as cache, Browser() as browser:
+        pages = itertools.count()
+
+        def use_cache() -> None:
+            name = next(pages)
+            cache.pipeline([("SET", name, bytes(10_000)), ("MGET", name, name, name, "missing")])
+
+        def push_until(share: float) -> None:
+            while c("MEMORY", "USAGE", "jobs", "SAMPLES", 0) < share * (20 << 20) and isinstance(c.ask("RPUSH", "jobs", bytes(100_000)), int):
+                pass
+
+        log_in(browser, server)
+        with working(use_cache):
+            shown(browser, "#now", "75.0 %\nhit rate")
+            wait_for("it evicts", lambda: "\n0\nevictions" not in browser.text("#now"))
+            shown(browser, "#state.good", "Healthy")
+        c("RPUSH", "jobs", "first")
+        push_until(0.88)
+        shown(browser, "#state.warn", "Memory is nearly full")
+        push_until(2)
+        shown(browser, "#state.down", "Writes are refused")
+        c("DEL", "jobs")
+        shown(browser, "#state.good", "Healthy")
+        wait_for("the charts", lambda: all(word in browser.text("#load") for word in ("misses", "evictions", "refusals")), 40)
+        equal(browser.complaints(), [])
 
 
 @test

@@ -64,10 +64,11 @@ def their_names_and_values_reach_no_disk_and_their_rules_hold():
 
 
 @test
-def keys_above_the_limit_are_dropped():
+def a_key_above_the_limit_is_left_out():
     nodes = cluster(partitions=1, **PATIENT)
     c = in_memory(nodes[0])
-    for size, left in ((1 << 20, 1), (9 << 20, 0)):
+    c("SET", "small", "x")
+    for size, left in ((1 << 20, 2), (9 << 20, 1)):
         c("SETRANGE", "page", size, "x")
         lead_all(others(nodes, leader_of(nodes))[0], 1)
         equal(c("DBSIZE"), left)

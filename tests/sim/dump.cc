@@ -80,6 +80,7 @@ void ForEachKey(const data::Keyspace& keyspace, KeyVisitor visit) {
   for (uint32_t db = 0; db <= data::kLogicalDatabases; ++db) {
     const data::Database* database =
         db < data::kLogicalDatabases ? keyspace.Logical(db) : keyspace.receipts();
+    if (database->in_memory) continue;  // no log has its keys
     uint64_t cursor = 0;
     do {
       cursor = database->table.Scan(cursor, 1000, [&](data::Object* object) {

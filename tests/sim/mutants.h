@@ -109,6 +109,10 @@ enum class Mutant : uint8_t {
   kTermPublishedLate,  // a node votes before its cores know of the term
   kMinorityConfirms,   // a leader believes any sender, although the two are no majority
 
+  // ---- Keys in memory at a planned change of leader.
+  kChangeNotNoted,    // a key that changes behind the cursor isn't sent again
+  kParcelGapAdopted,  // the next leader takes a copy of which a parcel is missing
+
   // ---- Elections after a closed link.
   kPromiseDropped,   // a follower forgets its promise when the leader seems gone
   kFlapBelieved,     // a voter gives up the leader that it hears, because another one has
@@ -177,6 +181,9 @@ inline bool IsOfFormerTerms(Mutant mutant) {
 }
 inline bool IsOfSendersReads(Mutant mutant) {
   return mutant == Mutant::kTermPublishedLate || mutant == Mutant::kMinorityConfirms;
+}
+inline bool IsOfHandovers(Mutant mutant) {
+  return mutant == Mutant::kChangeNotNoted || mutant == Mutant::kParcelGapAdopted;
 }
 inline bool IsOfClosedLinks(Mutant mutant) {
   return mutant >= Mutant::kPromiseDropped && mutant <= Mutant::kTimeoutDeducted;

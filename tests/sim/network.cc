@@ -293,6 +293,7 @@ void World::SendReply(raft::NodeId from, const engine::ReplyAddress& address, st
     if (address.client == HistoryClients::kAddress) return histories_->OnReply(address, bytes);
     if (address.client == Pipelines::kAddress) return pipelines_->OnReply(address, bytes);
     if (address.client == Bystanders::kAddress) return bystanders_->OnReply(address, bytes);
+    if (address.client == CacheClients::kAddress) return cache_->OnReply(address, bytes);
     clients_->OnReply(address, bytes, from);
   });
 }

@@ -22,6 +22,7 @@
 #include "data/store/collect.h"
 #include "data/store/persist.h"
 #include "engine/route/forwarding.h"
+#include "handovers.h"
 #include "lineage.h"
 #include "mutants.h"
 #include "note_mutants.h"
@@ -234,6 +235,8 @@ class Node final : public engine::PartitionHost {
   const NodeOptions& options() const { return options_; }
   Disks* disks() { return disks_; }
   void SetRetryTimeout(int64_t ms) { config_.cluster_retry_timeout_ms = ms; }
+  void SetParcelSizes(const engine::ParcelSizes& sizes) { parcel_sizes_ = sizes; }
+  ParcelFaults& parcel_faults() { return parcel_faults_; }
   // Executes HISTORY CLOSE. REQUIRES: the partition is ready, and has admitted it.
   engine::ExecResult CloseRevision(engine::Partition* partition, engine::Request request,
                                    std::string* reply);
@@ -289,6 +292,9 @@ class Node final : public engine::PartitionHost {
   void RunMultiPartition(engine::PeerRequest request, engine::Forwarding::Done done) override;
   void SendTxnMessage(uint32_t to, engine::TxnMessage message,
                       engine::Forwarding::Done done) override;
+  void HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
+                absl::AnyInvocable<void(bool)> done) override;
+  engine::ParcelSizes parcel_sizes() const override { return parcel_sizes_; }
   void TellWaiting() override { tells_waiting_ = true; }
   bool AllRead(uint16_t version) const override {
     return version < kProtocolWithNotes || options_.has_notes;
@@ -374,6 +380,8 @@ class Node final : public engine::PartitionHost {
   std::vector<engine::Partition*> turn_end_;
   std::vector<engine::Partition*> continued_;
   NewsCarrier news_{this};
+  engine::ParcelSizes parcel_sizes_;
+  ParcelFaults parcel_faults_{options_.mutant, options_.seed};
   uint64_t step_downs_ = 0;
   uint64_t jobs_handed_over_ = 0;
   mutable uint64_t memory_asked_ = 0;

@@ -56,6 +56,7 @@ enum class Count : uint8_t {
   kLostAnswered,
   kLostNotApplied,
   kFailoversUnnoticed,
+  kHandoversWhole,
   kHistories,
   kStatesCompared,
   kClosings,  // rounds of HISTORY CLOSE that all leaders have answered

@@ -49,9 +49,9 @@ bool HasPipelines(Mutant mutant) {
 
 // Sixteen seeds of nineteen. Other mutants are caught without.
 bool HasNotes(uint64_t seed, Mutant mutant) {
-  return mutant == Mutant::kNone
-             ? seed % 19 >= 3
-             : IsOfNotes(mutant) || IsOfFormerTerms(mutant) || IsOfSendersReads(mutant);
+  return mutant == Mutant::kNone ? seed % 19 >= 3
+                                 : IsOfNotes(mutant) || IsOfFormerTerms(mutant) ||
+                                       IsOfSendersReads(mutant) || IsOfHandovers(mutant);
 }
 
 }  // namespace

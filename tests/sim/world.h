@@ -20,6 +20,7 @@
 #include "bystanders.h"
 #include "clients.h"
 #include "cluster/meta/view.h"
+#include "handovers.h"
 #include "history_clients.h"
 #include "mutants.h"
 #include "node.h"
@@ -215,6 +216,11 @@ class World final : public HistoryClients::Host {
   bool RunUntilCalm(uint64_t crashes);
   uint64_t SnapshotsInstalled();
 
+  // ---- handovers.cc
+  void CheckHandover();
+  // As RunUntilCalm, for the clients of the cache.
+  bool RunUntilCacheIsCalm(uint64_t crashes);
+
   // ---- liveness.cc
   // All nodes whose processes run show the others that they live.
   void Beat();
@@ -303,6 +309,7 @@ class World final : public HistoryClients::Host {
   std::unique_ptr<Clients> clients_;
   std::unique_ptr<Pipelines> pipelines_;       // null for most mutants
   std::unique_ptr<Bystanders> bystanders_;     // null until CheckFailover
+  std::unique_ptr<CacheClients> cache_;        // null until CheckHandover
   std::unique_ptr<HistoryClients> histories_;  // null in most seeds
 };
 

@@ -44,6 +44,9 @@ void World::Repair() {
   if (histories_ != nullptr) histories_->Check(truth_->CheckedPast());
   if (closes_links_ && report_.violation.empty()) CheckFlaps();
   if (has_notes_ && report_.violation.empty()) CheckFailover();
+  // Plans would move the leader back at once.
+  const bool hands_over = has_notes_ && !has_moves() && report_.violation.empty();
+  if (hands_over && (IsOfHandovers(mutant_) || rng_.Chance(1, 3))) CheckHandover();
 }
 
 // One leads, and the members have everything, in their stores, too. All requests are answered.

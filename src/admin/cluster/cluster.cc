@@ -375,7 +375,7 @@ void ClusterTransfer(ExecContext& ctx) {
     return ctx.Error("ERR Node " + FormatId(id) +
                      " lacks too much of the log, or is being repaired");
   }
-  switch (ctx.partition().replica()->Transfer(id)) {
+  switch (ctx.partition().handover().Transfer(id)) {
     case raft::Refusal::kNone:
       return ctx.reply.Simple("OK");
     case raft::Refusal::kTransferring:

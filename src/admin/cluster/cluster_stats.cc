@@ -9,6 +9,7 @@
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "backup/backups.h"
+#include "base/memory.h"
 #include "cluster/meta/view.h"
 #include "cluster/repair/repairer.h"
 #include "cluster/topology.h"
@@ -36,7 +37,9 @@ void WriteNodeStats(const cluster::ToldNode& node, const cluster::ClusterSubscri
     const std::string_view field = std::string_view(it->first).substr(prefix.size());
     const size_t text = field.find('=');
     reply.Bulk(field.substr(0, text));
-    text == std::string_view::npos ? reply.Integer(it->second) : reply.Bulk(field.substr(text + 1));
+    // Each core has added its own.
+    const int64_t number = field == "memory-full" ? std::min<int64_t>(it->second, 1) : it->second;
+    text == std::string_view::npos ? reply.Integer(number) : reply.Bulk(field.substr(text + 1));
   }
 }
 
@@ -74,6 +77,14 @@ cluster::ClusterSubscribers StatsOn(engine::Core& core) {
   };
   const CoreReport report = ReadCore(core, /*with_commands=*/false);
   add("commands-per-second", report.rates.commands);
+  add("hits-per-second", report.rates.hits);
+  add("misses-per-second", report.rates.misses);
+  add("evictions-per-second", report.rates.evictions);
+  add("oom-per-second", report.rates.oom_replies);
+  add("evictable-memory", report.evictable_bytes);
+  // A write's own buffer counts, so a node just below its limit may refuse large ones.
+  add("memory-full",
+      core.rates().HasRefused(core.clock().MonotonicMs()) || !core.evictor().MayWrite());
   add("led-keys", 0);
   for (const PartitionReport& partition : report.partitions) {
     if (!partition.leads) continue;
@@ -91,6 +102,7 @@ cluster::ClusterSubscribers StatsOn(engine::Core& core) {
   add("start-time", engine.start_s());
   add("clients", engine.clients());
   add("memory", engine.UsedMemory(core));
+  add("process-memory", ResidentBytes());
   add("maxmemory", core.config().maxmemory_bytes);
   add("evicts", core.config().Evicts());
   add("resident-memory", core.config().resident_memory_bytes);

@@ -131,6 +131,21 @@ void AddPersisted(const data::PersistStats& from, data::PersistStats* to) {
   to->bytes_written += from.bytes_written;
 }
 
+void ReadMemory(engine::Core& core, CoreReport* report) {
+  const storage::StoreMemory stores = core.engine().store_factory(core.number()).memory();
+  report->store_write_buffer_bytes = stores.write_buffers;
+  report->store_block_cache_bytes = stores.block_cache;
+  for (const auto& partition : core.partitions()) {
+    report->log_entry_bytes += partition->replica()->group().log_bytes();
+    report->evictable_bytes += partition->eviction().EvictableBytes();
+    const data::Keyspace& keyspace = partition->keyspace();
+    for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
+      const size_t items = keyspace.Logical(db)->expiries.size();
+      report->expiry_heap_bytes += items * sizeof(data::DeadlineHeap::Item);
+    }
+  }
+}
+
 void ReadSubscriptions(Core& core, CoreReport* report) {
   for (size_t i = 0; i < report->listened.size(); ++i) {
     const auto kind = static_cast<engine::SubscriptionKind>(i);
@@ -187,6 +202,7 @@ CoreReport ReadCore(Core& core, bool with_commands) {
   }
   report.sends_together = core.sends_together();
   report.log_pending_bytes = core.log().pending_bytes();
+  ReadMemory(core, &report);
   if (core.number() == 0) {  // the cores share the log
     const storage::LogThread& log = core.engine().log();
     report.log_segment_bytes = log.segment_bytes();
@@ -209,11 +225,7 @@ void CoreReport::Merge(CoreReport&& other) {
     redis_replicas.push_back(std::move(replica));
   }
   if (other.source.has_value()) source = std::move(other.source);
-  rates.commands += other.rates.commands;
-  rates.input_bytes += other.rates.input_bytes;
-  rates.output_bytes += other.rates.output_bytes;
-  rates.turns += other.rates.turns;
-  rates.turn_ns += other.rates.turn_ns;
+  rates += other.rates;
   for (size_t db = 0; db < databases.size(); ++db) {
     DatabaseReport& to = databases[db];
     const DatabaseReport& from = other.databases[db];
@@ -256,6 +268,11 @@ void CoreReport::Merge(CoreReport&& other) {
     listened[kind] = std::move(both);
   }
   log_pending_bytes += other.log_pending_bytes;
+  log_entry_bytes += other.log_entry_bytes;
+  store_write_buffer_bytes += other.store_write_buffer_bytes;
+  store_block_cache_bytes += other.store_block_cache_bytes;
+  evictable_bytes += other.evictable_bytes;
+  expiry_heap_bytes += other.expiry_heap_bytes;
   log_segment_bytes += other.log_segment_bytes;
   log_frames += other.log_frames;
   log_frames_of_cores += other.log_frames_of_cores;

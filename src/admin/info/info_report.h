@@ -118,6 +118,11 @@ struct CoreReport {
   uint64_t sends_together = 0;
   uint64_t free_disk_bytes = UINT64_MAX;
   uint64_t persister_pending_bytes = 0;
+  uint64_t log_entry_bytes = 0;  // in memory, for the stores and for other nodes
+  uint64_t store_write_buffer_bytes = 0;
+  uint64_t store_block_cache_bytes = 0;
+  uint64_t expiry_heap_bytes = 0;
+  uint64_t evictable_bytes = 0;
   uint64_t keys_to_free = 0;  // on the persister thread
   uint64_t keys_freed = 0;    // by that thread, since CONFIG RESETSTAT
   data::PersistStats persisted;

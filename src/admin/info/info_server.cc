@@ -56,8 +56,7 @@ InfoValue Listeners(const InfoContext& info) {
 
 InfoValue AvailabilityZone(const InfoContext& info) {
   std::string zone = info.config.zone;
-  std::ranges::replace_if(
-      zone, [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  std::ranges::replace_if(zone, [](char c) { return c == '\r' || c == '\n'; }, ' ');
   Lines lines;
   if (!zone.empty()) Add(&lines.text, "availability_zone:{}", zone);
   return lines;
@@ -210,7 +209,7 @@ InfoValue Difference(const InfoContext& info) {
 }
 InfoValue Percent(double part) { return fmt::format("{:.2f}%", 100 * part); }
 
-template <uint64_t DatabaseReport::*kKeys>
+template <uint64_t DatabaseReport::* kKeys>
 InfoValue KeysOfAll(const InfoContext& info) {
   uint64_t keys = 0;
   for (const DatabaseReport& database : info.report.databases) keys += database.*kKeys;
@@ -311,7 +310,24 @@ constexpr InfoRow kMemory[] = {
     {"mem_fragmentation_ratio", RatioOf<Rss, Used>, kGauge, "redis_mem_fragmentation_ratio",
      "Memory of the process, by what is used of it"},
     {"mem_fragmentation_bytes", Difference<Rss, Used>},
-    {"mem_not_counted_for_evict", Zero},
+    {"mem_not_counted_for_evict",
+     [](const InfoContext& info) -> InfoValue {
+       const CoreReport& report = info.report;
+       return report.log_pending_bytes + report.log_entry_bytes + report.store_write_buffer_bytes +
+              report.store_block_cache_bytes + report.expiry_heap_bytes;
+     }},
+    {"mem_evictable_keys", Report<&CoreReport::evictable_bytes>, kGauge,
+     "holdfast_mem_evictable_keys_bytes",
+     "Memory of the keys that the policies may evict, roughly"},
+    {"mem_log_entries", Report<&CoreReport::log_entry_bytes>, kGauge,
+     "holdfast_mem_log_entries_bytes", "Entries that wait for the stores or for other nodes"},
+    {"mem_store_write_buffers", Report<&CoreReport::store_write_buffer_bytes>, kGauge,
+     "holdfast_mem_store_write_buffers_bytes",
+     "Changes that the stores haven't put into tables yet"},
+    {"mem_store_block_cache", Report<&CoreReport::store_block_cache_bytes>, kGauge,
+     "holdfast_mem_store_block_cache_bytes", "Blocks of tables that the stores keep"},
+    {"mem_expiry_heaps", Report<&CoreReport::expiry_heap_bytes>, kGauge,
+     "holdfast_mem_expiry_heaps_bytes", "The order of the keys that expire"},
     {"mem_replication_backlog", Zero},
     {"mem_total_replication_buffers", Zero},
     {"mem_clients_slaves", Report<&CoreReport::replica_memory_bytes>},
@@ -332,7 +348,7 @@ double Seconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
 }
 
-template <int kWho, timeval rusage::*kMember>
+template <int kWho, timeval rusage::* kMember>
 InfoValue Usage(const InfoContext&) {
   rusage usage{};
   ::getrusage(kWho, &usage);

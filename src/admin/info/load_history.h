@@ -19,7 +19,11 @@ struct LoadSample {
   uint64_t p50_us = 0;        // what half of the commands took at most
   uint64_t p99_us = 0;
   uint64_t sync_p99_us = 0;  // the same of the log's syncs
-  uint64_t clients = 0;      // at the moment, as is the next one
+  uint64_t hits = 0;
+  uint64_t misses = 0;
+  uint64_t evictions = 0;
+  uint64_t oom_replies = 0;
+  uint64_t clients = 0;  // at the moment, as is the next one
   uint64_t memory_bytes = 0;
 };
 

@@ -187,12 +187,12 @@ void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
 
 // ---- Reports
 
-// Pairs and rates move leaders, which would empty the databases in memory.
+// Pairs and rates move leaders, and release 0.4.0 then loses large databases in memory.
 bool Rebalancer::ReportsUsage(const Side& side) const {
   const NodeRecord* const own = side.view->Find(node_);
   return own != nullptr && own->present() && !side.disk_hangs && side.core->config().rebalance &&
          side.view->version >= kProtocolWithUsage && engine_->map().is_divided() &&
-         engine_->DatabasesInMemory() == 0;
+         (engine_->DatabasesInMemory() == 0 || side.view->version >= kProtocolWithParcels);
 }
 
 void Rebalancer::Measure(Side* side, int64_t now_ms) {

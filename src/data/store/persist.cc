@@ -124,7 +124,7 @@ Status PersistEntries(storage::Store* store, const PersistJob& job, bool sync,
         *job.payloads[i], [&coalescer](const Effect& effect) { return coalescer.Add(effect); }));
     // The last batch carries the job's own position, and the sync that covers the earlier ones.
     if (!job.positions.empty() && i + 1 < job.payloads.size() &&
-        coalescer.memory_bytes() > kMaxBatchBytes) {
+        coalescer.memory_bytes() > job.batch_bytes) {
       RETURN_IF_ERROR(coalescer.Write(job.positions[i], job, /*sync=*/false));
     }
   }

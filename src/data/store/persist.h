@@ -32,6 +32,11 @@ struct AppliedState {
   bool operator==(const AppliedState&) const = default;
 };
 
+// How much of the store's buffer a batch of PersistEntries takes, roughly, when the job says which
+// entries that belongs to. A small EXPIRE may rewrite a large value, an element's record is several
+// times its effect, and the store takes a batch as a whole, however small its buffer is.
+inline constexpr size_t kMaxBatchBytes = size_t{16} << 20;
+
 // What is handed to the persister thread at once.
 struct PersistJob {
   // Payloads of committed data entries, in log order: all of those above the index that the store
@@ -49,17 +54,13 @@ struct PersistJob {
   // whatever has been applied, so it is stored in the same way.
   SharedBytes terms;
   // Which entry each payload belongs to. May be left empty; with it, a job that needs more than
-  // kMaxBatchBytes of memory is written in several batches.
+  // `batch_bytes` of memory is written in several batches.
   std::vector<AppliedState> positions;
+  size_t batch_bytes = kMaxBatchBytes;
   // Strings of several times this size are stored in pieces of it (value_pieces.h); 0: none are.
   // Older releases can't read that.
   size_t piece_bytes = 0;
 };
-
-// How much of the store's buffer a batch of PersistEntries takes, roughly, when the job says which
-// entries that belongs to. A small EXPIRE may rewrite a large value, an element's record is several
-// times its effect, and the store takes a batch as a whole, however small its buffer is.
-inline constexpr size_t kMaxBatchBytes = size_t{16} << 20;
 
 // Added to by each PersistEntries that succeeds.
 struct PersistStats {

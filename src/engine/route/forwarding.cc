@@ -358,13 +358,13 @@ void Forwarding::RunMultiPartition(PeerRequest request, Done done) {
 }
 
 void Forwarding::HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
-                          absl::AnyInvocable<void()> done) {
+                          absl::AnyInvocable<void(bool has_room)> done) {
   PeerRequest request;
   request.partition = partition;
   request.type = PeerRequestType::kHandover;
   request.commands.push_back({nullptr, 0, OwnedArgs({&bytes, 1})});
   auto end = [done = std::move(done)](const Verdict& ending) mutable {
-    if (ending.reply.has_value()) done();
+    if (ending.reply.has_value()) done(/*has_room=*/ending.reply->error != kOutOfMemory);
   };
   delegations_.SendTo(to, {.request = &request, .done = std::move(end)});
 }

@@ -124,8 +124,8 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
   Partition* partition = host_->FindPartition(request.partition);
   const Origin origin{{home, caller, request.id}, request.address};
   if (request.type == PeerRequestType::kHandover) {
-    partition->handover().Receive(request.commands[0].args.args()[0]);
-    return ReplyToPeer(origin.place, PeerReply());
+    const bool has_room = partition->arrived_keys().Receive(request.commands[0].args.args()[0]);
+    return ReplyToPeer(origin.place, has_room ? PeerReply() : PeerReply::Error(kOutOfMemory));
   }
   // Not charged to this node: the other one bounds what it has under way here.
   const auto to_run_again = [&]() -> HeldRequest {

@@ -149,6 +149,7 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
             "a held store is written up to another entry than its holder has named");
   auto job = std::make_shared<data::PersistJob>(std::move(due));
   job->piece_bytes = piece_bytes();
+  job->batch_bytes = core_->budget().batch;
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;
   ++writing_;

@@ -218,7 +218,7 @@ class Persister {
     absl::AnyInvocable<void()> done;
   };
 
-  // persist-queue-limit, or less with resident-memory.
+  // persist-queue-limit, or less with maxmemory or resident-memory.
   uint64_t QueueLimit() const;
   // Whether so much waits that it is written before its time.
   bool HasMuch(const Slot& slot) const;

@@ -50,10 +50,9 @@ uint64_t Persister::Gap() const {
 // The queues of all cores together get half of the gap.
 uint64_t Persister::QueueLimit() const {
   constexpr uint64_t kLeastLimit = uint64_t{1} << 20;
-  const Config& config = core_->config();
-  if (config.resident_memory_bytes == 0) return config.persist_queue_limit_bytes;
-  return std::min(config.persist_queue_limit_bytes,
-                  std::max(kLeastLimit, Gap() / 2 / core_->engine().cores()));
+  const uint64_t limit = core_->budget().queue;
+  if (core_->config().resident_memory_bytes == 0) return limit;
+  return std::min(limit, std::max(kLeastLimit, Gap() / 2 / core_->engine().cores()));
 }
 
 bool Persister::ChangedValuesFill(double part) const {

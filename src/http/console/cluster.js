@@ -17,16 +17,19 @@ function joinNodes(text, stats) {
   return nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }
 
-const isNearlyFull = (node) => node.maxmemory > 0 && !node.evicts && node.memory >= NEARLY_FULL * node.maxmemory;
+// A cache is as full as it should be. A node of 0.4.0 tells only whether some policy evicts.
+const keptMemory = (node) => node.memory - (node['evictable-memory'] ?? (node.evicts ? node.memory : 0));
+const isNearlyFull = (node) => node.maxmemory > 0 && keptMemory(node) >= NEARLY_FULL * node.maxmemory;
+const refusesWrites = (node) => node['memory-full'] ?? (isNearlyFull(node) && node.memory >= node.maxmemory);
 
 // The worst first: [class, which nodes have it, state, what to do].
 const NODE_FAULTS = [
   ['down', (node) => node['damaged-stores'], 'Stored data is damaged at', 'Read that node’s log, and check its disk.'],
   ['down', (node) => node['differing-partitions'], 'Copies differ, says', 'Find the odd one with CLUSTER CHECK, and replace it with CLUSTER REPAIR.'],
   ['down', (node) => node['disk-full'], 'The disk is full at', 'Free some space, or delete keys.'],
-  ['down', (node) => isNearlyFull(node) && node.memory >= node.maxmemory, 'Memory is full at', 'Raise maxmemory, or delete keys.'],
+  ['down', refusesWrites, 'Memory is full at', 'Writes are refused. Raise maxmemory, or delete keys.'],
   ['warn', (node) => node.gone, 'Serving without', 'Start or replace what is missing, before another node fails.'],
-  ['warn', isNearlyFull, 'Memory is nearly full at', 'Raise maxmemory, or delete keys.'],
+  ['warn', isNearlyFull, 'Memory is nearly full at', 'Little of it can be evicted. Raise maxmemory, or delete keys.'],
   ['warn', (node) => node.joins, 'Data is being copied to', 'Wait with further changes.'],
   ['warn', (node) => node.lag >= FAR_BEHIND, 'Replication is far behind at', 'Check its disk and network.'],
   ['warn', (node) => node['backup-failed'], 'The last backup failed at', 'BACKUP STATUS there says why.'],
@@ -56,9 +59,11 @@ function showState([kind, state, remedy]) {
 const since = (time) => seconds(Math.max(0, Date.now() / 1000 - time));
 const ago = (time) => (time ? `${since(time)} ago` : 'unknown');
 
+const hitRate = (hits, misses) => (hits + misses > 0 ? `${((100 * hits) / (hits + misses)).toFixed(1)} %` : '–');
+
 function showNow(nodes, isServing) {
   const heard = nodes.filter((node) => node.version);
-  const all = (field) => heard.map((node) => Number(node[field]));
+  const all = (field) => heard.map((node) => Number(node[field] ?? 0));
   const sum = (field) => all(field).reduce((total, each) => total + each, 0);
   const knowsKeys = isServing && nodes.every((node) => node.version || node.gone);
   const tiles = {
@@ -66,6 +71,8 @@ function showNow(nodes, isServing) {
     clients: short(sum('clients')),
     keys: knowsKeys ? short(sum('led-keys')) : '?',
     [nodes.length > 1 ? `memory, ${heard.length} of ${nodes.length} nodes` : 'of memory']: bytes(sum('memory')),
+    'hit rate': hitRate(sum('hits-per-second'), sum('misses-per-second')),
+    'evictions a second': short(sum('evictions-per-second')),
     'last backup': ago(Math.max(...all('backup-time'))),
     'last scrub': ago(Math.min(...all('scrub-time'))),
   };
@@ -76,7 +83,8 @@ function memoryOf(node) {
   const limit = Number(node.maxmemory || node['resident-memory']);
   if (!limit) return bytes(node.memory);
   const text = ` ${bytes(node.memory)} of ${bytes(limit)}${node.maxmemory ? '' : ' resident'}`;
-  return make('span', { className: isNearlyFull(node) ? 'bad' : '' }, make('meter', { max: limit, value: node.memory, high: NEARLY_FULL * limit }), text);
+  const isTight = isNearlyFull(node) || refusesWrites(node);
+  return make('span', { className: isTight ? 'bad' : '' }, make('meter', { max: limit, value: node.memory, high: isTight ? NEARLY_FULL * limit : limit }), text);
 }
 
 function showNodes(info, nodes) {

@@ -212,6 +212,8 @@ function showHistory(info) {
     chart('Slowest of a hundred', samples, { commands: 'p99_us', 'log syncs': 'sync_p99_us' }, micros),
     chart('Traffic a second', samples, { in: 'input_bytes', out: 'output_bytes' }, bytes),
     chart('Memory', samples, { now: 'memory' }, bytes),
+    chart('Reads a second', samples, { hits: 'hits', misses: 'misses' }, short),
+    chart('For lack of memory, a second', samples, { evictions: 'evictions', refusals: 'oom_replies' }, short),
     chart('Clients', samples, { now: 'clients' }, short),
     chart('Work of all cores', samples, { now: 'busy_percent' }, (percent) => `${percent} %`),
   );

@@ -1,6 +1,7 @@
 #include "partition/memory/eviction.h"
 
 #include <algorithm>
+#include <string>
 
 #include "base/check.h"
 #include "partition/latency_timer.h"
@@ -37,6 +38,23 @@ size_t VictimsIn(const data::Database& database, bool only_volatile) {
          KeptIn(database, only_volatile);
 }
 
+// Keys with an expiry may be of quite another size than the rest, so some of them are measured.
+uint64_t BytesOfVictims(const data::Database& database, bool only_volatile) {
+  constexpr size_t kMostMeasured = 64;
+  const size_t victims = VictimsIn(database, only_volatile);
+  if (victims == 0) return 0;
+  const uint64_t keys = database.table.size();
+  const uint64_t all_bytes = database.MemoryBytes();
+  if (victims == keys) return all_bytes;
+  if (!only_volatile) return all_bytes / keys * victims;
+  const size_t measured = std::min(kMostMeasured, database.expiries.size());
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < measured; ++i) {
+    bytes += database.expiries.at(i * database.expiries.size() / measured).object->MemoryBytes();
+  }
+  return std::min(all_bytes, (bytes / measured + database.table.MemoryBytes() / keys) * victims);
+}
+
 // The key that expires next of those that may be evicted; nullptr without one.
 data::Object* FirstToExpire(const Partition& partition, const data::Database& database) {
   const data::DeadlineHeap& expiries = database.expiries;
@@ -53,9 +71,18 @@ data::Object* FirstToExpire(const Partition& partition, const data::Database& da
 
 }  // namespace
 
-VictimIndex::Victims Eviction::VictimsOf(uint32_t logical) const {
-  const data::Keyspace& keyspace = partition_->keyspace();
-  return {keyspace, *keyspace.Logical(logical), OnlyVolatile(partition_->PolicyOf(logical))};
+data::Keyspace& Eviction::KeyspaceOf(EvictionRank rank) const {
+  data::Keyspace* const arrived = partition_->arrived_keys().keyspace();
+  return rank == EvictionRank::kMemory && arrived != nullptr ? *arrived : partition_->keyspace();
+}
+
+bool Eviction::IsOf(EvictionRank rank, const data::Keyspace& keyspace, uint32_t logical) const {
+  return host_->config().RankOf(logical, keyspace.map().IsInMemory(logical)) == rank;
+}
+
+VictimIndex::Victims Eviction::ViewOf(EvictionRank rank, uint32_t logical) const {
+  const data::Keyspace& keyspace = KeyspaceOf(rank);
+  return {keyspace, *keyspace.Logical(logical), OnlyVolatile(host_->config().PolicyOf(rank))};
 }
 
 VictimIndex* Eviction::IndexOf(uint32_t logical, size_t count, size_t among) {
@@ -69,16 +96,16 @@ VictimIndex* Eviction::IndexOf(uint32_t logical, size_t count, size_t among) {
 void Eviction::AddToIndex(uint32_t logical, const data::Object& object) {
   const auto it = indexes_.find(logical);
   if (it == indexes_.end()) return;
-  const VictimIndex::Victims victims = VictimsOf(logical);
+  const VictimIndex::Victims victims = ViewOf(partition_->RankOf(logical), logical);
   it->second.Add(victims, object, &partition_->rng_);
   // Nothing may have been evicted for long.
   if (it->second.size() * kIndexEnds > 2 * victims.database.table.size()) indexes_.erase(it);
 }
 
-data::Object* Eviction::Candidate(uint32_t logical, int64_t* score) {
+data::Object* Eviction::Candidate(EvictionRank rank, uint32_t logical, int64_t* score) {
   const Config& config = host_->config();
-  const MaxmemoryPolicy policy = partition_->PolicyOf(logical);
-  const VictimIndex::Victims victims = VictimsOf(logical);
+  const MaxmemoryPolicy policy = config.PolicyOf(rank);
+  const VictimIndex::Victims victims = ViewOf(rank, logical);
   const data::Database& database = victims.database;
   const size_t count = VictimsIn(database, victims.only_volatile);
   if (count == 0) return nullptr;
@@ -129,60 +156,96 @@ data::Object* Eviction::Candidate(uint32_t logical, int64_t* score) {
   return best;
 }
 
-size_t Eviction::CountVictims(bool in_memory) const {
-  const MaxmemoryPolicy policy = host_->config().PolicyOf(in_memory);
+size_t Eviction::CountVictims(EvictionRank rank) const {
+  const MaxmemoryPolicy policy = host_->config().PolicyOf(rank);
   if (policy == MaxmemoryPolicy::kNoEviction || partition_->is_meta()) return 0;
-  const data::Keyspace& keyspace = partition_->keyspace();
+  const data::Keyspace& keyspace = KeyspaceOf(rank);
   size_t keys = 0;
   for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
-    if (keyspace.map().IsInMemory(db) != in_memory) continue;
-    keys += VictimsIn(*keyspace.Logical(db), OnlyVolatile(policy));
+    if (IsOf(rank, keyspace, db)) keys += VictimsIn(*keyspace.Logical(db), OnlyVolatile(policy));
   }
   return keys;
 }
 
-VictimsInMemory Eviction::InMemory() const {
-  const data::Keyspace& keyspace = partition_->keyspace();
-  VictimsInMemory found = VictimsInMemory::kNone;
+uint64_t Eviction::EvictableBytes() const {
+  uint64_t bytes = 0;
+  using enum EvictionRank;
+  for (const EvictionRank rank : {kMemory, kCache, kOther}) {
+    if (CountVictims(rank) == 0) continue;
+    const bool only_volatile = OnlyVolatile(host_->config().PolicyOf(rank));
+    const data::Keyspace& keyspace = KeyspaceOf(rank);
+    for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
+      if (IsOf(rank, keyspace, db)) bytes += BytesOfVictims(*keyspace.Logical(db), only_volatile);
+    }
+  }
+  return bytes;
+}
+
+VictimKind Eviction::VictimsOf(EvictionRank rank) const {
+  if (partition_->is_meta()) return VictimKind::kNone;
+  const data::Keyspace& keyspace = KeyspaceOf(rank);
+  VictimKind found = VictimKind::kNone;
   for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
-    if (!keyspace.map().IsInMemory(db)) continue;
+    if (!IsOf(rank, keyspace, db)) continue;
     const data::Database& database = *keyspace.Logical(db);
-    if (VictimsIn(database, /*only_volatile=*/true) > 0) return VictimsInMemory::kWithExpiry;
-    if (VictimsIn(database, /*only_volatile=*/false) > 0) found = VictimsInMemory::kWithoutExpiry;
+    if (VictimsIn(database, /*only_volatile=*/true) > 0) return VictimKind::kWithExpiry;
+    if (VictimsIn(database, /*only_volatile=*/false) > 0) found = VictimKind::kWithoutExpiry;
   }
   return found;
 }
 
-bool Eviction::MayEvictNow() const {
-  return partition_->ready() && partition_->expirer().MayExpire() && host_->MayEvict();
+bool Eviction::MayEvictNow(EvictionRank rank) const {
+  const bool is_own = &KeyspaceOf(rank) == &partition_->keyspace();
+  return (!is_own || (partition_->ready() && partition_->expirer().MayExpire())) &&
+         host_->MayEvict();
 }
 
-bool Eviction::TakesFromMemory() const {
+bool Eviction::HasVictimsAtNode(EvictionRank rank) const {
+  return CountVictims(rank) > 0 || host_->HasVictims(rank);
+}
+
+EvictionRank Eviction::NextRank() const {
   // All partitions have the same databases in memory.
-  return partition_->keyspace().map().in_memory != 0 &&
-         (CountVictims(/*in_memory=*/true) > 0 || host_->HasVictimsInMemory());
+  const bool is_in_memory = KeyspaceOf(EvictionRank::kMemory).map().in_memory != 0 &&
+                            HasVictimsAtNode(EvictionRank::kMemory);
+  return is_in_memory ? EvictionRank::kMemory : NextRankOnDisk();
 }
 
-bool Eviction::HasOnlyItsShare() const {
-  return has_share() && partition_->MemoryBytes() <= share_bytes_;
+EvictionRank Eviction::NextRankOnDisk() const {
+  const bool is_cache =
+      host_->config().cache_databases != 0 && HasVictimsAtNode(EvictionRank::kCache);
+  return is_cache ? EvictionRank::kCache : EvictionRank::kOther;
+}
+
+uint64_t Eviction::ComparedBytes() const {
+  if (NextRankOnDisk() == EvictionRank::kOther) return partition_->MemoryBytes();
+  const data::Keyspace& keyspace = partition_->keyspace();
+  uint64_t bytes = 0;
+  for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
+    if (!IsOf(EvictionRank::kCache, keyspace, db)) continue;
+    bytes += keyspace.Logical(db)->Total(&data::Tally::object_bytes);
+  }
+  return bytes;
+}
+
+bool Eviction::HasOnlyItsShare(EvictionRank rank) const {
+  return rank != EvictionRank::kMemory && has_share() && ComparedBytes() <= share_bytes_;
 }
 
 size_t Eviction::EvictableKeys() const {
-  if (!MayEvictNow()) return 0;
-  const bool in_memory = TakesFromMemory();
-  return !in_memory && HasOnlyItsShare() ? 0 : CountVictims(in_memory);
+  const EvictionRank rank = NextRank();
+  return !MayEvictNow(rank) || HasOnlyItsShare(rank) ? 0 : CountVictims(rank);
 }
 
-data::Object* Eviction::FindVictim(bool in_memory, uint32_t* logical) {
-  const MaxmemoryPolicy policy = host_->config().PolicyOf(in_memory);
-  const data::Keyspace& keyspace = partition_->keyspace();
+data::Object* Eviction::FindVictim(EvictionRank rank, uint32_t* logical) {
+  const MaxmemoryPolicy policy = host_->config().PolicyOf(rank);
+  const data::Keyspace& keyspace = KeyspaceOf(rank);
   data::Object* victim = nullptr;
   int64_t victim_score = 0;
   for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
-    if (keyspace.map().IsInMemory(db) != in_memory || policy == MaxmemoryPolicy::kNoEviction)
-      continue;
+    if (!IsOf(rank, keyspace, db) || policy == MaxmemoryPolicy::kNoEviction) continue;
     int64_t score = 0;
-    data::Object* object = Candidate(db, &score);
+    data::Object* object = Candidate(rank, db, &score);
     if (object == nullptr) continue;
     if (victim == nullptr || score < victim_score) {
       victim = object;
@@ -200,19 +263,24 @@ data::Object* Eviction::FindVictim(bool in_memory, uint32_t* logical) {
 
 void Eviction::LookForVictim() {
   uint32_t db;
-  if (EvictableKeys() == 0 || FindVictim(TakesFromMemory(), &db) == nullptr)
-    next_victim_ = kNoVictim;
+  if (EvictableKeys() == 0 || FindVictim(NextRank(), &db) == nullptr) next_victim_ = kNoVictim;
 }
 
-bool Eviction::EvictOne(bool in_memory) {
+bool Eviction::EvictOne(EvictionRank rank) {
   uint32_t victim_db = 0;
-  data::Object* const victim = FindVictim(in_memory, &victim_db);
+  data::Object* const victim = FindVictim(rank, &victim_db);
   if (victim == nullptr) return false;
   const LatencyTimer timer(host_, "eviction-del");
-  partition_->Notify(kEvictedEvents, "evicted", victim_db, victim->key());
-  partition_->EmitDelete(victim_db, partition_->keyspace().Logical(victim_db), victim,
-                         host_->NowMs());
   ++host_->stats()->evicted_keys;
+  data::Keyspace& keyspace = KeyspaceOf(rank);
+  data::Database* const database = keyspace.Logical(victim_db);
+  if (&keyspace == &partition_->keyspace()) {
+    partition_->Notify(kEvictedEvents, "evicted", victim_db, victim->key());
+    partition_->EmitDelete(victim_db, database, victim, host_->NowMs());
+  } else {
+    const std::string name(victim->key());
+    keyspace.Erase(database, keyspace.Hash(name));
+  }
   return true;
 }
 
@@ -228,8 +296,8 @@ Evicted Eviction::Evict(size_t max_keys) {
   }
   Evicted evicted;
   while (evicted.keys < max_keys && OverMaxmemory()) {
-    const bool in_memory = TakesFromMemory();
-    if ((!in_memory && HasOnlyItsShare()) || !EvictOne(in_memory)) {
+    const EvictionRank rank = NextRank();
+    if (!MayEvictNow(rank) || HasOnlyItsShare(rank) || !EvictOne(rank)) {
       evicted.exhausted = true;
       break;
     }
@@ -239,11 +307,12 @@ Evicted Eviction::Evict(size_t max_keys) {
 }
 
 size_t Eviction::EvictForFollower(uint64_t bytes) {
-  if (!MayEvictNow()) return 0;
+  const EvictionRank rank = NextRankOnDisk();
+  if (!MayEvictNow(rank)) return 0;
   const uint64_t before = partition_->MemoryBytes();
   size_t keys = 0;
   while (keys < kMaxEvictedForFollower && partition_->MemoryBytes() + bytes > before &&
-         EvictOne(/*in_memory=*/false)) {
+         EvictOne(rank)) {
     ++keys;
   }
   return keys;
@@ -261,10 +330,12 @@ bool Eviction::EnsureMemory() {
   if (!OverMaxmemory()) return true;
   if (!host_->config().Evicts()) return false;
   const LatencyTimer timer(host_, "eviction-cycle");
-  const bool took_from_memory = TakesFromMemory();
-  if (MakeRoom()) return true;
-  // The last keys in memory weren't enough, so now this partition's keys on disk may go.
-  if (took_from_memory && !TakesFromMemory() && MakeRoom()) return true;
+  EvictionRank tried;
+  // When the last keys of a rank weren't enough, those of the next one may go.
+  do {
+    tried = NextRank();
+    if (MakeRoom()) return true;
+  } while (NextRank() > tried);
   return has_share();
 }
 

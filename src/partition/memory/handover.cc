@@ -1,21 +1,24 @@
 #include "partition/memory/handover.h"
 
-#include "base/fields.h"
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
 #include "base/log.h"
 #include "base/protocol.h"
 #include "partition/partition.h"
-#include "partition/txn/copies.h"
 
 namespace holdfast::engine {
 namespace {
 
-void LogDropped(const Partition& partition, std::string_view reason) {
-  LogWarning("{}: the last leader's keys in memory are dropped: {}", partition.Name(), reason);
-}
+constexpr uint64_t kMostParcelsInFlight = 4;
 
 }  // namespace
 
-// ---- The leader
+int64_t Handover::PatienceMs(const Config& config) {
+  constexpr int64_t kLeastMs = 2000;
+  return std::max(kLeastMs, 5 * config.election_timeout_ms);
+}
 
 size_t Handover::Bytes() const {
   size_t bytes = 0;
@@ -33,14 +36,106 @@ bool Handover::IsWanted() const {
          !partition_->is_sealed() && host_->AllRead(kProtocolWithHandover) && Bytes() > 0;
 }
 
+// ---- While the leader serves
+
+raft::Refusal Handover::Transfer(raft::NodeId to, int64_t until_ms) {
+  if (is_copying()) {
+    copy_->until_ms = std::min(copy_->until_ms, until_ms);
+    return copy_->to == to ? raft::Refusal::kNone : raft::Refusal::kTransferring;
+  }
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  until_ms = std::min(until_ms, now_ms + host_->config().handover_timeout_s * 1000);
+  const raft::Group& group = partition_->replica()->group();
+  const bool may_transfer = partition_->ready() && !group.changing() && to != group.self() &&
+                            std::ranges::count(group.membership().voters, to) > 0;
+  const bool copies = may_transfer && IsWanted() && host_->AllRead(kProtocolWithParcels) &&
+                      Bytes() > host_->parcel_sizes().usual && now_ms < until_ms;
+  if (!copies) return partition_->replica()->Transfer(to);
+  BeginCopy(to, until_ms);
+  host_->NeedsTurnEnd(partition_);
+  return raft::Refusal::kNone;
+}
+
+void Handover::BeginCopy(raft::NodeId to, int64_t until_ms) {
+  copy_ = std::make_shared<Copy>(
+      Copy{.to = to,
+           .until_ms = until_ms,
+           .copier = KeyCopier(&partition_->keyspace(), host_->parcel_sizes()),
+           .next = {.term = partition_->leadership().term(), .copy = ++copies_},
+           .heard_ms = host_->clock().MonotonicMs()});
+}
+
+void Handover::Continue() {
+  CHECK(is_copying() && partition_->leadership().leads());
+  // A transfer that couldn't wait may have begun. A sealed group's keys go to its children.
+  if (partition_->leadership().leaves() || partition_->is_sealed()) return;
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  if (copy_->in_flight() > 0 && now_ms - copy_->heard_ms > PatienceMs(host_->config())) {
+    LogWarning("{}: leadership stays, since the next leader doesn't confirm the keys in memory",
+               partition_->Name());
+    return DropCopy();
+  }
+  if (now_ms >= copy_->until_ms) return BeginTransfer();
+  if (copy_->has_gap || copy_->copier.is_overrun()) BeginCopy(copy_->to, copy_->until_ms);
+  if (copy_->copier.HasMore() && !copy_->is_target_full) {
+    if (copy_->in_flight() < kMostParcelsInFlight) SendNext();
+  } else if (copy_->in_flight() == 0 && !IsInsideScript()) {
+    BeginTransfer();
+  }
+}
+
+// One a turn, so that clients have theirs in between.
+void Handover::SendNext() {
+  if (copy_->in_flight() == 0) copy_->heard_ms = host_->clock().MonotonicMs();
+  const uint64_t number = copy_->next.number;
+  const auto on_answer = [this, number, weak = std::weak_ptr(copy_)](bool has_room) {
+    const std::shared_ptr<Copy> copy = weak.lock();
+    if (copy == nullptr) return;
+    copy->has_gap |= number != copy->answered;
+    copy->answered = std::max(copy->answered, number + 1);
+    copy->is_target_full |= !has_room;
+    copy->heard_ms = host_->clock().MonotonicMs();
+    host_->NeedsTurnEnd(partition_);
+  };
+  host_->HandOver(partition_->id(), copy_->to, Encode(copy_->copier.PackNext()), on_answer);
+  host_->NeedsTurnEnd(partition_);
+}
+
+std::string Handover::Encode(Parcel parcel) {
+  parcel.place = std::exchange(copy_->next, copy_->next.Next());
+  parcel.sent_ns = static_cast<uint64_t>(host_->clock().MonotonicNs());
+  return EncodeParcel(parcel, /*is_whole=*/host_->AllRead(kProtocolWithParcels));
+}
+
+void Handover::BeginTransfer() {
+  const std::shared_ptr<Copy> copy = copy_;
+  const raft::Refusal refusal = partition_->replica()->Transfer(copy->to);
+  if (refusal == raft::Refusal::kChanging) return;  // the next tick tries again
+  copy->is_transferring = true;
+  if (refusal != raft::Refusal::kNone) DropCopy();
+}
+
+void Handover::Tick() {
+  const bool is_transferring = partition_->leadership().transferring();
+  const bool has_failed = copy_ != nullptr && copy_->is_transferring && !is_transferring;
+  if (has_failed || partition_->is_sealed()) DropCopy();
+  // A wait may be over.
+  if (is_copying() || is_sent()) host_->NeedsTurnEnd(partition_);
+}
+
+// ---- While it stands still
+
 bool Handover::MayTransfer() {
   const raft::Group& group = partition_->replica()->group();
   if (!group.transfer_waits()) return true;
   std::string_view why_not = "the next leader hasn't confirmed them in time";
   if (const raft::NodeId to = group.standing().transferring_to; to != sent_to_) {
     if (!IsWanted()) return true;
-    why_not = Send(to);
-    if (why_not.empty()) return false;
+    if (!IsInsideScript()) {
+      SendLast(to);
+      return false;
+    }
+    why_not = "a script is in the middle of its changes";
   } else {
     if (awaited_ == nullptr) return true;
     // From the next turn, since other partitions may have copied their keys in the same one. The
@@ -55,72 +150,45 @@ bool Handover::MayTransfer() {
   return true;
 }
 
-std::string_view Handover::Send(raft::NodeId to) {
-  // Only such a script keeps Partition::BeforeOwnEntry from logging those writes.
-  if ((partition_->runs().runs_alone() && partition_->has_open_changes()) ||
-      partition_->notes().has_unlogged_writes()) {
-    return "a script is in the middle of its changes";
+// Only such a script keeps Partition::BeforeOwnEntry from logging those writes.
+bool Handover::IsInsideScript() const {
+  return (partition_->runs().runs_alone() && partition_->has_open_changes()) ||
+         partition_->notes().has_unlogged_writes();
+}
+
+void Handover::SendLast(raft::NodeId to) {
+  if (copy_ == nullptr || copy_->to != to || copy_->copier.is_overrun()) BeginCopy(to, 0);
+  Parcel last = copy_->copier.PackLast(partition_->participant().unlogged());
+  last.index = partition_->replica()->last_index();
+  CHECK(last.is_last());
+  if (copy_->copier.has_left_out() || copy_->is_target_full) {
+    LogWarning("{}: leadership moves without some keys in memory: {}", partition_->Name(),
+               copy_->is_target_full ? "the next leader has reached its maxmemory"
+               : copy_->next.number == 0 || host_->clock().MonotonicMs() >= copy_->until_ms
+                   ? "there is no time to copy more than 8 MB, or a key takes more"
+                   : "they take more than 8 MB each, or have changed too fast");
   }
-  std::optional<std::string> keys = Bytes() <= kMostBytes ? CopyKeys() : std::nullopt;
-  if (!keys.has_value()) return "they take more than 8 MB";
-  const auto& intents = partition_->participant().unlogged();
-  std::string bytes;
-  AppendFields(&bytes, Parcel{partition_->replica()->last_index(),
-                              std::move(*keys),
-                              {intents.begin(), intents.end()}});
+  const std::string bytes = Encode(std::move(last));
+  DropCopy();
   sent_to_ = to;
   awaited_until_ms_ = 0;
   Ask({}, &awaited_probe_);
   Ask(bytes, &awaited_);
-  return {};
 }
 
 void Handover::Ask(std::string_view bytes, std::shared_ptr<char>* awaited) {
   *awaited = std::make_shared<char>();
   host_->HandOver(partition_->id(), sent_to_, bytes,
-                  [this, awaited, lives = std::weak_ptr(*awaited)] {
+                  [this, awaited, lives = std::weak_ptr(*awaited)](bool /*has_room*/) {
                     if (lives.expired()) return;
                     *awaited = nullptr;
                     host_->NeedsTurnEnd(partition_);
                   });
 }
 
-std::optional<std::string> Handover::CopyKeys() const {
-  constexpr size_t kLeastElementBytes = 8;  // a packed one takes much less in memory
-  bool is_too_large = false;
-  std::string payload;
-  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    const data::Database& database = *partition_->keyspace().Logical(db);
-    if (!database.in_memory) continue;
-    const auto copy = [&](const data::Object* object) {
-      const data::Collection* const collection = object->collection();
-      const uint64_t records = collection == nullptr ? 0 : collection->records();
-      is_too_large |= payload.size() + records * kLeastElementBytes > kMostBytes;
-      if (is_too_large) return;
-      if (payload.empty()) data::AppendPayloadHeader(&payload);
-      data::Effect effect;
-      effect.slot = KeySlot(object->key());
-      effect.database = database.physical;
-      effect.key = object->key();
-      effect.meta = data::Keyspace::MetaOf(database, object);
-      std::string head;
-      std::string elements;
-      if (collection != nullptr) {
-        effect.kind = data::EffectKind::kElements;
-        effect.value = head = collection->Head();
-        effect.changes = elements = CopyElements(*collection);
-      } else {
-        effect.value = object->value();
-      }
-      data::AppendEffect(&payload, effect);
-    };
-    uint64_t cursor = 0;
-    do {
-      cursor = database.table.Scan(cursor, database.table.size() + 1, copy);
-    } while (cursor != 0);
-  }
-  if (is_too_large || payload.size() > kMostBytes) return std::nullopt;
-  return payload;
+void Handover::Forget() {
+  sent_to_ = raft::kNoNode;
+  DropCopy();
 }
 
 // Every reply about a key waits for the new entry.
@@ -131,55 +199,6 @@ void Handover::Revoke() {
   partition_->all_touched_ = partition_->open_index_;
   // Also beside a suspended script, which had no changes, and hasn't run since.
   partition_->ProposeNow();
-}
-
-// ---- The target
-
-void Handover::Receive(std::string_view bytes) {
-  if (bytes.empty()) return;  // the probe
-  ByteReader in(bytes);
-  Parcel parcel;
-  if (!ReadFields(&in, &parcel) || !in.empty())
-    return LogDropped(*partition_, "their message is malformed");
-  received_ = std::move(parcel);
-  received_ms_ = host_->clock().MonotonicMs();
-}
-
-void Handover::Adopt() {
-  const std::optional<Parcel> parcel = std::exchange(received_, {});
-  if (!parcel.has_value()) return;
-  if (partition_->replica()->last_index() != parcel->index + 1) {
-    return LogDropped(*partition_, "the log has changed since they were copied");
-  }
-  data::Keyspace& keyspace = partition_->keyspace();
-  const int64_t now_ns = host_->clock().MonotonicNs();
-  const auto add = [&](data::Effect effect) {
-    const data::Database* const database = keyspace.Physical(effect.database);
-    const data::HashedKey key = keyspace.Hash(effect.key);
-    if (database == nullptr || !database->in_memory || !partition_->Owns(key.slot) ||
-        database->table.Find(key) != nullptr) {
-      return Status::Corruption("a key doesn't belong here");
-    }
-    effect.hash = key.hash;
-    partition_->revisions_->Observe(effect.meta.revision);
-    partition_->NoteUse(keyspace.LogicalOf(effect.database), keyspace.Apply(effect, nullptr),
-                        /*is_new=*/true, now_ns);
-    return Status::Ok();
-  };
-  const Status status =
-      parcel->keys.empty() ? Status::Ok() : data::ForEachEffect(parcel->keys, add);
-  if (status.ok()) {
-    return partition_->participant().unlogged().insert(parcel->intents.begin(),
-                                                       parcel->intents.end());
-  }
-  LogDropped(*partition_, status.message());
-  keyspace.EmptyDatabasesInMemory();
-}
-
-void Handover::Tick(int64_t now_ms) {
-  if (received_.has_value() && now_ms - received_ms_ > 10 * host_->config().election_timeout_ms) {
-    received_.reset();
-  }
 }
 
 }  // namespace holdfast::engine

@@ -1,26 +1,30 @@
 // The keys of databases in memory go along with a planned change of leader
 // (partition/README.md#databases-in-memory).
 //
-//     leader   stops serving, commits its log up to i, sends the keys, lets the transfer go on
-//     target   keeps them aside, is elected, and takes them if its log ends at i + 1
+//     leader   copies the keys while it serves (partition/memory/key_copier.h)
+//              stops serving, commits its log up to i, sends the last parcel, lets the transfer go
+//              on
+//     target   keeps them aside (partition/memory/arrived_keys.h), is elected, and takes them if
+//              its log ends at i + 1
 //
-// Entry i + 1 is then the target's own, so no node has served since the keys were sent: any other
-// leader commits an entry first, and so does this one if the transfer fails.
+// Entry i + 1 is then the target's own, so no node has served since the last parcel was sent: any
+// other leader commits an entry first, and so does this one if the transfer fails.
 //
-// A member of its partition. Only the core's own thread may use it.
+// A key may be missing afterwards, but is never stale. So a full target or the deadline only ends
+// the copying early.
+//
+// A member of its partition. Only the core's own thread may use it, but for NoteChange, which
+// needs the core lock.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
-#include <string>
 #include <string_view>
-#include <tuple>
-#include <utility>
-#include <vector>
 
-#include "data/txn_records.h"
+#include "config/config.h"
+#include "partition/memory/key_copier.h"
+#include "partition/memory/parcel.h"
 #include "raft/types.h"
 
 namespace holdfast::engine {
@@ -30,55 +34,74 @@ class PartitionHost;
 
 class Handover {
  public:
-  // The most that the keys may take, in memory and as a message. The partition stands still while
-  // they are on their way.
-  static constexpr size_t kMostBytes = size_t{8} << 20;
-
   Handover(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
 
-  // ---- The leader.
+  // How long the target may leave parcels unanswered.
+  static int64_t PatienceMs(const Config& config);
+
+  // As Replica::Transfer, but many keys are copied first: for handover-timeout, and not beyond
+  // `until_ms` (monotonic). The transfer is given up if the target stops answering meanwhile.
+  raft::Refusal Transfer(raft::NodeId to, int64_t until_ms = INT64_MAX);
+  // The node that gets keys for a transfer which hasn't begun yet; kNoNode: none.
+  raft::NodeId copies_to() const { return is_copying() ? copy_->to : raft::kNoNode; }
+  bool is_copying() const { return copy_ != nullptr && !copy_->is_transferring; }
+  // At the end of a turn: sends the next parcel, or begins the transfer. REQUIRES: is_copying().
+  void Continue();
+  // Before each change of a key in memory.
+  void NoteChange(uint32_t physical, const data::HashedKey& key) {
+    if (copy_ != nullptr) copy_->copier.NoteChange(physical, key);
+  }
+  // Gives the copying up, and its transfer unless that has begun. Has to be called when keys in
+  // memory go without NoteChange.
+  void DropCopy() { copy_ = nullptr; }
+
   // Whether a transfer has to wait for MayTransfer.
   bool IsWanted() const;
-  // Sends the keys once. Returns whether the transfer may go on. REQUIRES: the whole log is final.
+  // Sends the last parcel once. Returns whether the transfer may go on. REQUIRES: the whole log is
+  // final.
   bool MayTransfer();
   // Whether another node may have the keys, so that this one must not change them.
   bool is_sent() const { return sent_to_ != raft::kNoNode; }
   // Makes what was sent useless, after a transfer that has failed.
   void Revoke();
   // Called when the partition loses its leadership.
-  void Forget() { sent_to_ = raft::kNoNode; }
-
-  // ---- The target.
-  void Receive(std::string_view bytes);
-  // Called when the partition begins to lead.
-  void Adopt();
-  // Frees what has come in vain.
-  void Tick(int64_t now_ms);
+  void Forget();
+  void Tick();
 
  private:
-  struct Parcel {
-    uint64_t index = 0;  // the leader's last entry
-    std::string keys;    // a payload with one effect for each
-    std::vector<std::pair<data::TxnId, data::WriteSet>> intents;  // Participant::unlogged
-    static auto Fields(auto& self) { return std::tie(self.index, self.keys, self.intents); }
+  struct Copy {
+    raft::NodeId to;
+    int64_t until_ms;  // monotonic
+    KeyCopier copier;
+    Parcel::Place next;     // of the next parcel
+    int64_t heard_ms;       // of the last answer, or since when one is awaited
+    uint64_t answered = 0;  // parcels
+    bool has_gap = false;   // one of them was lost
+    bool is_target_full = false;
+    bool is_transferring = false;
+
+    uint64_t in_flight() const { return next.number - answered; }
   };
 
   size_t Bytes() const;
-  // Nullopt: they take more than kMostBytes.
-  std::optional<std::string> CopyKeys() const;
-  // Returns why the keys can't be sent; empty if they were.
-  std::string_view Send(raft::NodeId to);
+  void BeginCopy(raft::NodeId to, int64_t until_ms);
+  void SendNext();
+  void BeginTransfer();
+  // Whether memory has changes of which the log doesn't know yet that they may have happened.
+  bool IsInsideScript() const;
+  void SendLast(raft::NodeId to);
+  std::string Encode(Parcel parcel);
   void Ask(std::string_view bytes, std::shared_ptr<char>* awaited);
 
   Partition* const partition_;
   PartitionHost* const host_;
+  std::shared_ptr<Copy> copy_;  // until the last parcel is sent; answers may outlive it
+  uint64_t copies_ = 0;
   raft::NodeId sent_to_ = raft::kNoNode;
   // The answers that are missing; null: it has come. They may outlive the partition.
   std::shared_ptr<char> awaited_;
   std::shared_ptr<char> awaited_probe_;
   int64_t awaited_until_ms_ = 0;  // monotonic; 0: not set yet
-  std::optional<Parcel> received_;
-  int64_t received_ms_ = 0;
 };
 
 }  // namespace holdfast::engine

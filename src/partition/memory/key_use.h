@@ -28,13 +28,13 @@ namespace holdfast::engine {
          policy == MaxmemoryPolicy::kVolatileTtl || policy == MaxmemoryPolicy::kVolatileRandom;
 }
 
-// What databases in memory have for eviction. Each value is enough for the policies that those
+// What the databases of a rank have for eviction. Each value is enough for the policies that those
 // before it are enough for.
-enum class VictimsInMemory : uint8_t { kNone, kWithoutExpiry, kWithExpiry };
+enum class VictimKind : uint8_t { kNone, kWithoutExpiry, kWithExpiry };
 
-[[nodiscard]] inline bool MayTake(MaxmemoryPolicy policy, VictimsInMemory victims) {
-  if (victims == VictimsInMemory::kNone || policy == MaxmemoryPolicy::kNoEviction) return false;
-  return victims == VictimsInMemory::kWithExpiry || !OnlyVolatile(policy);
+[[nodiscard]] inline bool MayTake(MaxmemoryPolicy policy, VictimKind victims) {
+  if (victims == VictimKind::kNone || policy == MaxmemoryPolicy::kNoEviction) return false;
+  return victims == VictimKind::kWithExpiry || !OnlyVolatile(policy);
 }
 
 [[nodiscard]] inline uint32_t LruClockAt(int64_t monotonic_ns) {
@@ -68,6 +68,13 @@ inline constexpr uint8_t kLfuInitial = 5;
     ++counter;
   }
   return LfuAccess(counter, monotonic_ns);
+}
+
+// `accessed` of another node, whose clock said `theirs_ns` when this one's says `ours_ns`.
+[[nodiscard]] inline uint32_t UseByOwnClock(uint32_t accessed, int64_t theirs_ns, int64_t ours_ns,
+                                            bool is_lfu, const Config& config) {
+  if (is_lfu) return LfuAccess(LfuCounter(accessed, theirs_ns, config), ours_ns);
+  return LruClockAt(ours_ns) - (LruClockAt(theirs_ns) - accessed);
 }
 
 // What a partition's next victim is worth, for a comparison with those of others: when it was used

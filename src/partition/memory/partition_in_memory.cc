@@ -12,13 +12,17 @@ data::Object* Partition::EmitUnlogged(const data::Effect& effect, data::Object* 
   CHECK_MSG(leadership_.leads(), "an effect of a follower");
   if (author != data::Author()) waits_.NoteAuthor(author);
   const bool is_first = unlogged_.empty();
-  unlogged_.Add(effect);
+  const auto note = [this](const data::Effect& changed) {
+    unlogged_.Add(changed);
+    handover_.NoteChange(changed.database, {changed.key, changed.hash, changed.slot});
+  };
+  note(effect);
   if (effect.kind == data::EffectKind::kCopy) {
     // The source loses its elements, also when the request fails before it deletes that key.
     data::Effect source;
     CHECK(data::ParseMetaKey(effect.source, &source.slot, &source.database, &source.key));
     source.hash = keyspace_->Hash(source.key).hash;
-    unlogged_.Add(source);
+    note(source);
   }
   // Most requests make one change, which needs no account.
   if (is_first) return keyspace_->Apply(effect, existing);
@@ -47,15 +51,10 @@ bool Partition::EndUnlogged(const Outcome& outcome) {
 void Partition::UndoUnlogged() {
   if (unlogged_.empty()) return;
   unlogged_.ForEach([this](uint32_t physical, const data::HashedKey& key) {
-    const data::Database* const database = keyspace_->Physical(physical);
+    data::Database* const database = keyspace_->Physical(physical);
     if (database == nullptr) return;
-    data::Effect effect;
-    effect.kind = data::EffectKind::kDelete;
-    effect.slot = key.slot;
-    effect.database = physical;
-    effect.key = key.key;
-    effect.hash = key.hash;
-    keyspace_->Apply(effect, database->table.Find(key));
+    handover_.NoteChange(physical, key);
+    keyspace_->Erase(database, key);
   });
   unlogged_.Clear();
   ForgetKeyEvents(/*only_open=*/true);

@@ -31,6 +31,10 @@ namespace {
 // LevelDB schedules at most one task for each open store.
 constexpr size_t kMaxBackgroundTasks = 65536;
 
+// What a record takes in a write buffer beside its bytes: a sequence number, and a node of the
+// list.
+constexpr uint64_t kBufferedBytesOfRecord = 32;
+
 // Keys before and behind those of all records; see CompactRange.
 constexpr std::string_view kFirstKey("\0", 1);
 constexpr std::string_view kLastKey = "\xff\xff\xff\xff\xff\xff\xff\xff";
@@ -125,6 +129,11 @@ struct Shared {
   const SparingFilter filter;
   DebugLogger logger;
   const ByteOrder order;
+  // StoreFactory::LimitMemory. LevelDB fixes its own sizes when a store is opened.
+  std::atomic<uint64_t> most_buffered{0};
+  std::atomic<uint64_t> most_cached{0};
+  std::atomic<uint64_t> buffered{0};  // the sum of LevelStore::buffered_
+  std::atomic<uint64_t> open_stores{0};
   IoThread background;
 };
 
@@ -132,19 +141,33 @@ class LevelStore final : public Store {
  public:
   LevelStore(std::shared_ptr<Shared> shared, std::unique_ptr<LevelEnv> env, leveldb::DB* db,
              std::string path)
-      : shared_(std::move(shared)), env_(std::move(env)), db_(db), path_(std::move(path)) {}
+      : shared_(std::move(shared)), env_(std::move(env)), db_(db), path_(std::move(path)) {
+    ++shared_->open_stores;
+  }
+  ~LevelStore() override {
+    ForgetBuffered();
+    --shared_->open_stores;
+  }
 
   Status Write(const StoreBatch& batch, bool sync) override {
     RETURN_IF_ERROR(status());
     leveldb::WriteOptions options;
     options.sync = sync;
-    return Judge(db_->Write(options, LevelBatch(batch)));
+    // LevelDB then begins the next buffer by itself.
+    if (buffered_ > shared_->options.write_buffer_bytes) ForgetBuffered();
+    RETURN_IF_ERROR(Judge(db_->Write(options, LevelBatch(batch))));
+    const uint64_t bytes = batch.bytes() + batch.changes() * kBufferedBytesOfRecord;
+    shared_->buffered += bytes;
+    buffered_ += bytes;
+    return HasBufferedTooMuch() ? BeginNextBuffer() : Status::Ok();
   }
 
   Status Sync() override { return Write(StoreBatch(), true); }
 
   Status Get(std::string_view key, std::string* value) override {
     RETURN_IF_ERROR(status());
+    const uint64_t most_cached = shared_->most_cached;
+    if (most_cached != 0 && shared_->cache->TotalCharge() > most_cached) shared_->cache->Prune();
     const leveldb::Status got = db_->Get(Reading(), ToSlice(key), value);
     // Not an error of the store, so Judge isn't asked.
     if (got.IsNotFound()) return Status::NotFound("no such record");
@@ -195,6 +218,7 @@ class LevelStore final : public Store {
   // Compacting a range before all keys does nothing else. The buffer's log is removed then.
   void WriteBufferOut() override {
     const leveldb::Slice before("", 0);
+    ForgetBuffered();
     db_->CompactRange(&before, &before);
   }
 
@@ -264,6 +288,22 @@ class LevelStore final : public Store {
     const std::unique_ptr<leveldb::Iterator> it_;
   };
 
+  // The buffers that are being filled get half of the limit, and those that are being written out
+  // the other half. A store below its even share goes on, so that no tiny table is made.
+  bool HasBufferedTooMuch() const {
+    const uint64_t most = shared_->most_buffered / 2;
+    return most != 0 && shared_->buffered > most && buffered_ > most / shared_->open_stores;
+  }
+
+  // That is what a write without a batch does. It waits only while the buffer before this one is
+  // still being written out.
+  Status BeginNextBuffer() {
+    ForgetBuffered();
+    return Judge(db_->Write(leveldb::WriteOptions(), nullptr));
+  }
+
+  void ForgetBuffered() { shared_->buffered -= buffered_.exchange(0); }
+
   static leveldb::ReadOptions Reading() {
     leveldb::ReadOptions options;
     options.verify_checksums = true;  // of blocks that come from the disk
@@ -324,6 +364,7 @@ class LevelStore final : public Store {
   const std::unique_ptr<LevelEnv> env_;
   const std::unique_ptr<leveldb::DB> db_;
   const std::string path_;
+  std::atomic<uint64_t> buffered_{0};  // in the buffer that is being filled, roughly
   std::atomic<bool> dead_{false};
   mutable std::mutex mutex_;
   Status status_;
@@ -393,6 +434,17 @@ class LevelStoreFactory final : public StoreFactory {
 
   Result<bool> Exists(const std::string& path) override {
     return shared_->fs->Exists(path + "/CURRENT");
+  }
+
+  void LimitMemory(const StoreMemory& most) override {
+    shared_->most_buffered = most.write_buffers;
+    // The cache keeps to its own size without help.
+    const bool is_smaller = most.block_cache < shared_->options.block_cache_bytes;
+    shared_->most_cached = is_smaller ? most.block_cache : 0;
+  }
+
+  StoreMemory memory() const override {
+    return {.write_buffers = shared_->buffered, .block_cache = shared_->cache->TotalCharge()};
   }
 
  private:

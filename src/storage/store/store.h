@@ -121,6 +121,12 @@ class Store {
   virtual Status status() const = 0;
 };
 
+// Memory of all stores of a factory, in bytes.
+struct StoreMemory {
+  uint64_t write_buffers = 0;
+  uint64_t block_cache = 0;
+};
+
 // Where stores live: one factory per core, so that cores share neither LevelDB's background thread
 // nor its cache. Must outlive its stores. Any thread.
 class StoreFactory {
@@ -139,6 +145,11 @@ class StoreFactory {
   virtual Status Rename(const std::string& from, const std::string& to) = 0;
   // Whether a store is there.
   virtual Result<bool> Exists(const std::string& path) = 0;
+
+  // Keeps the stores within this, roughly, from their next use on. 0: as they were opened.
+  virtual void LimitMemory(const StoreMemory& /*most*/) {}
+  // Without the buffers that are being written to files.
+  virtual StoreMemory memory() const { return {}; }
 };
 
 struct LevelStoreOptions {

@@ -25,8 +25,8 @@ constexpr uint64_t kMostBytesOfCore = 256 << 10;
 
 // A batch counts for three quarters of the limit at most: beside one that is larger than all of it
 // there is still room.
-uint64_t LoadOf(const WalBatch& batch, const LogOptions& options) {
-  return std::min<uint64_t>(batch.bytes(), options.max_pending_bytes / 4 * 3);
+uint64_t LoadOf(const WalBatch& batch, uint64_t max_pending_bytes) {
+  return std::min<uint64_t>(batch.bytes(), max_pending_bytes / 4 * 3);
 }
 
 void Merge(const AppliedIndexes& from, AppliedIndexes* into) {
@@ -73,10 +73,11 @@ uint64_t LogThread::Submit(SharedLog* sender, WalBatch* batch) {
   }
   CHECK(!stopping_);
   sender->pending_.fetch_add(batch->bytes(), std::memory_order_relaxed);
-  sender->load_.fetch_add(LoadOf(*batch, options_), std::memory_order_relaxed);
+  const uint64_t load = LoadOf(*batch, sender->max_pending_bytes_.load(std::memory_order_relaxed));
+  sender->load_.fetch_add(load, std::memory_order_relaxed);
   queue_.bytes += batch->bytes();
   queue_.batches.push_back(std::move(*batch));
-  queue_.senders.push_back(sender);
+  queue_.senders.push_back({sender, load});
   has_queued_.store(true, std::memory_order_relaxed);
   if (spare_.empty()) {
     *batch = WalBatch();
@@ -228,13 +229,13 @@ void LogThread::WriteFrame(uint64_t ticket) {
   frames_.fetch_add(1, std::memory_order_relaxed);
   durable_.store(ticket, std::memory_order_release);
   for (size_t i = 0; i < taken_.batches.size(); ++i) {
-    SharedLog* const sender = taken_.senders[i];
+    const auto [sender, load] = taken_.senders[i];
     sender->pending_.fetch_sub(taken_.batches[i].bytes(), std::memory_order_relaxed);
-    sender->load_.fetch_sub(LoadOf(taken_.batches[i], options_), std::memory_order_relaxed);
+    sender->load_.fetch_sub(load, std::memory_order_relaxed);
     sender->in_frame_ = true;
   }
-  for (SharedLog* const sender : taken_.senders) {
-    if (std::exchange(sender->in_frame_, false)) sender->on_durable_();
+  for (const Sender& sender : taken_.senders) {
+    if (std::exchange(sender.log->in_frame_, false)) sender.log->on_durable_();
   }
 }
 
@@ -269,7 +270,7 @@ ManualLog::ManualLog(FileSystem* fs, std::string directory, std::unique_ptr<WalW
 uint64_t ManualLog::Submit(WalBatch&& batch) {
   CHECK(!batch.empty());
   pending_ += batch.bytes();
-  load_ += LoadOf(batch, options_);
+  load_ += LoadOf(batch, options_.max_pending_bytes);
   queue_.push_back(std::move(batch));
   batch = WalBatch();
   return next_ticket_++;

@@ -99,9 +99,13 @@ class LogThread {
 
  private:
   friend class SharedLog;
+  struct Sender {
+    SharedLog* log;
+    uint64_t load;  // what the batch has added to its load_
+  };
   struct Queue {
     std::vector<WalBatch> batches;
-    std::vector<SharedLog*> senders;  // of each batch
+    std::vector<Sender> senders;  // of each batch
     uint64_t bytes = 0;
   };
 
@@ -168,7 +172,13 @@ class SharedLog final : public Log {
   // durable: wake the loop. It must not block. `stand_in` is called on the log thread when Write
   // takes long, and returns when that is over. All have to live until the thread has ended.
   SharedLog(LogThread* thread, std::function<void()> on_durable, std::function<void()> stand_in)
-      : thread_(thread), on_durable_(std::move(on_durable)), stand_in_(std::move(stand_in)) {}
+      : thread_(thread),
+        on_durable_(std::move(on_durable)),
+        stand_in_(std::move(stand_in)),
+        max_pending_bytes_(thread->options_.max_pending_bytes) {}
+
+  // It is saturated at so many bytes. REQUIRES: that is at most LogOptions::max_pending_bytes.
+  void LimitPending(uint64_t bytes) { max_pending_bytes_.store(bytes, std::memory_order_relaxed); }
 
   // Start has to follow.
   uint64_t Submit(WalBatch&& batch) override { return thread_->Submit(this, &batch); }
@@ -185,7 +195,8 @@ class SharedLog final : public Log {
   }
   uint64_t pending_bytes() const override { return pending_.load(std::memory_order_relaxed); }
   bool saturated() const override {
-    return load_.load(std::memory_order_relaxed) >= thread_->options_.max_pending_bytes;
+    return load_.load(std::memory_order_relaxed) >=
+           max_pending_bytes_.load(std::memory_order_relaxed);
   }
   void RemoveObsolete(const AppliedIndexes& applied) override { thread_->RemoveObsolete(applied); }
   uint64_t free_bytes() const override {
@@ -198,6 +209,7 @@ class SharedLog final : public Log {
   LogThread* const thread_;
   const std::function<void()> on_durable_;
   const std::function<void()> stand_in_;
+  std::atomic<uint64_t> max_pending_bytes_;
   std::atomic<uint64_t> pending_{0};
   std::atomic<uint64_t> load_{0};  // the same, but a large batch counts less
   bool in_frame_ = false;          // of the thread that writes

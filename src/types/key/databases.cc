@@ -387,6 +387,11 @@ void Swapdb(ExecContext& ctx) {
           "ERR one of these databases is in memory only, and the other on disk: swap two of a "
           "kind");
     }
+    if (ctx.partition().RankOf(first) != ctx.partition().RankOf(second)) {
+      return ctx.Error(
+          "ERR one of these databases is among cache-databases, and the other's keys would be "
+          "evicted in its place: swap two of a kind");
+    }
     if (map.histories.HasAnyIn(first) || map.histories.HasAnyIn(second)) {
       ctx.DependsOnAll();
       return ctx.Error("ERR one of these databases has histories: HISTORY DROP them first");

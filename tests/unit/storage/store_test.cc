@@ -475,6 +475,36 @@ TEST_CASE("P51 a scrub finds each bad byte, and a missing table is no missing re
   CHECK(store->Scrub(store->Files().front()).status.code() == Code::kCorruption);
 }
 
+TEST_CASE("the stores of a factory keep to its limit of memory, and lose nothing by that") {
+  constexpr uint64_t kMostBytes = 200'000;
+  SimFileSystem fs;
+  REQUIRE(fs.CreateDirectory("/d").ok());
+  auto factory = NewLevelStoreFactory(&fs, LevelStoreOptions());
+  std::vector<std::unique_ptr<Store>> stores;
+  for (const char* path : {"/d/a", "/d/b", "/d/c"}) stores.push_back(MustOpen(factory.get(), path));
+  factory->LimitMemory({.write_buffers = kMostBytes, .block_cache = kMostBytes / 4});
+  Rng rng(1);
+  std::vector<Records> written(stores.size());
+  for (int i = 0; i < 1500; ++i) {
+    // The first store falls idle with its buffer.
+    const size_t which = i < 50 ? 0 : 1 + rng.Below(2);
+    StoreBatch batch;
+    batch.Put(std::to_string(i), written[which][std::to_string(i)] = std::string(1000, 'v'));
+    REQUIRE(stores[which]->Write(batch, /*sync=*/false).ok());
+    REQUIRE(factory->memory().write_buffers <= kMostBytes);
+  }
+  for (size_t which = 0; which < stores.size(); ++which) {
+    for (const auto& [key, value] : written[which]) {
+      std::string found;
+      REQUIRE(stores[which]->Get(key, &found).ok());
+      REQUIRE(found == value);
+      REQUIRE(factory->memory().block_cache <= kMostBytes / 2);
+    }
+  }
+  stores.clear();
+  CHECK(factory->memory().write_buffers == 0);
+}
+
 TEST_CASE("a store that was half removed is not found, one without CURRENT is refused") {
   SimFileSystem fs;
   REQUIRE(fs.CreateDirectory("/d").ok());

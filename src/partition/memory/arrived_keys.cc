@@ -1,0 +1,137 @@
+#include "partition/memory/arrived_keys.h"
+
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+#include "base/log.h"
+#include "partition/memory/key_use.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+
+bool ArrivedKeys::Receive(std::string_view bytes) {
+  // The first is the probe, and the second is late.
+  if (bytes.empty() || partition_->leadership().leads()) return true;
+  std::optional<Parcel> parcel = DecodeParcel(bytes);
+  if (!parcel.has_value()) {
+    LogDropped("their message is malformed");
+    return true;
+  }
+  received_ms_ = host_->clock().MonotonicMs();
+  if (!parcel->is_last()) return PutAside(*parcel);
+  last_ = std::move(parcel);
+  return true;
+}
+
+bool ArrivedKeys::PutAside(const Parcel& parcel) {
+  if (parcel.place != next_) DropAside();
+  if (aside_ == nullptr) aside_ = partition_->NewKeyspace();
+  next_ = parcel.place.Next();
+  bool has_room = true;
+  const Status status = Unpack(
+      parcel, aside_.get(), [this](uint32_t physical) { return DatabaseAside(physical); },
+      [this, &has_room] {
+        has_room = has_room && MakeRoom();
+        return has_room;
+      });
+  if (!status.ok()) {
+    LogDropped(status.message());
+    DropAside();
+  }
+  return has_room;
+}
+
+// This node's log may lag, so its own map doesn't tell which databases the leader has.
+data::Database* ArrivedKeys::DatabaseAside(uint32_t physical) {
+  if (physical >= data::kOwnDatabase) return nullptr;
+  data::Database* const known = aside_->Physical(physical);
+  if (known != nullptr && known->in_memory) return known;
+  data::DatabaseMap map = aside_->map();
+  const uint32_t db = known != nullptr ? aside_->LogicalOf(physical)
+                                       : static_cast<uint32_t>(std::countr_one(map.in_memory));
+  if (db == data::kLogicalDatabases) return nullptr;
+  map.physical[db] = physical;
+  map.in_memory |= 1u << db;
+  aside_->SetDatabases(std::move(map), /*revision=*/0);
+  return aside_->Logical(db);
+}
+
+// No durable key is evicted for these.
+bool ArrivedKeys::MakeRoom() {
+  Eviction& eviction = partition_->eviction();
+  return !eviction.OverMaxmemory() ||
+         (eviction.NextRank() == EvictionRank::kMemory && eviction.EnsureMemory());
+}
+
+Status ArrivedKeys::Unpack(const Parcel& parcel, data::Keyspace* keyspace,
+                           absl::FunctionRef<data::Database*(uint32_t)> database_of,
+                           absl::FunctionRef<bool()> has_room) {
+  if (parcel.keys.empty()) return Status::Ok();
+  const Config& config = host_->config();
+  const int64_t now_ns = host_->clock().MonotonicNs();
+  const bool is_lfu = IsLfu(config.PolicyOf(EvictionRank::kMemory));
+  size_t values = 0;
+  return data::ForEachEffect(parcel.keys, [&](data::Effect effect) {
+    const bool is_value = effect.kind != data::EffectKind::kDelete;
+    if (is_value) ++values;
+    const data::HashedKey key = keyspace->Hash(effect.key);
+    if (!partition_->Owns(key.slot)) return Status::Corruption("a key doesn't belong here");
+    data::Database* const database = database_of(effect.database);
+    if (database == nullptr) return Status::Ok();
+    keyspace->Erase(database, key);
+    if (!is_value || !has_room()) return Status::Ok();
+    effect.hash = key.hash;
+    max_revision_ = std::max(max_revision_, effect.meta.revision);
+    data::Object* const object = keyspace->Apply(effect, nullptr);
+    if (values <= parcel.uses.size()) {
+      const auto sent_ns = static_cast<int64_t>(parcel.sent_ns);
+      object->accessed = UseByOwnClock(parcel.uses[values - 1], sent_ns, now_ns, is_lfu, config);
+    } else {
+      object->accessed = is_lfu ? LfuAccess(kLfuInitial, now_ns) : LruClockAt(now_ns);
+    }
+    return Status::Ok();
+  });
+}
+
+void ArrivedKeys::Adopt() {
+  const std::optional<Parcel> last = std::exchange(last_, {});
+  if (!last.has_value()) return DropAside();
+  if (partition_->replica()->last_index() != last->index + 1) {
+    LogDropped("the log has changed since they were copied");
+    return DropAside();
+  }
+  data::Keyspace& keyspace = partition_->keyspace();
+  if (aside_ != nullptr && last->place == next_) keyspace.TakeDatabasesInMemory(aside_.get());
+  DropAside();
+  const auto database_of = [&keyspace](uint32_t physical) {
+    data::Database* const database = keyspace.Physical(physical);
+    return database != nullptr && database->in_memory ? database : nullptr;
+  };
+  const Status status = Unpack(*last, &keyspace, database_of, [] { return true; });
+  if (!status.ok()) {
+    LogDropped(status.message());
+    return keyspace.EmptyDatabasesInMemory();
+  }
+  partition_->revisions_->Observe(max_revision_);
+  partition_->participant().unlogged().insert(last->intents.begin(), last->intents.end());
+}
+
+void ArrivedKeys::Tick(int64_t now_ms) {
+  if (aside_ == nullptr && !last_.has_value()) return;
+  if (now_ms - received_ms_ <= Handover::PatienceMs(host_->config()) * 2) return;
+  last_.reset();
+  DropAside();
+}
+
+void ArrivedKeys::DropAside() {
+  if (aside_ == nullptr) return;
+  aside_->EmptyDatabasesInMemory();  // frees them on another thread
+  aside_.reset();
+}
+
+void ArrivedKeys::LogDropped(std::string_view reason) const {
+  LogWarning("{}: the last leader's keys in memory are dropped: {}", partition_->Name(), reason);
+}
+
+}  // namespace holdfast::engine
