@@ -98,9 +98,10 @@ void Delegations::SendToCore(const Series& series) {
   });
 }
 
-void Delegations::SendTo(raft::NodeId node, Member member) {
+void Delegations::SendTo(raft::NodeId node, Member member, int64_t patience_ms) {
   Series series{member.request->partition, node, home_.LinkTo(node), {}};
   series.first_id = TakeIds(1);
+  series.patience_ms = patience_ms;
   member.request->id = series.first_id;
   const std::string bytes = EncodePeerRequest(*member.request);
   if (series.link == 0 || bytes.size() > home_.MaxItemBytes()) return;
@@ -270,7 +271,8 @@ bool Delegations::WatchFormerLeaders() {
       }
     }
     if (series.deposed_ms == 0) series.deposed_ms = home_.NowMs();
-    if (home_.router().MayStillAnswer(series.link, home_.NowMs() - series.deposed_ms)) {
+    const int64_t waited_ms = home_.NowMs() - series.deposed_ms;
+    if (waited_ms < series.patience_ms || home_.router().MayStillAnswer(series.link, waited_ms)) {
       waits = true;
     } else {
       lost.push_back(id);

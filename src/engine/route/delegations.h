@@ -47,8 +47,8 @@ class Delegations {
   // False: there is no leader, or no link that takes them now. `client`: see RouterHost::Send.
   bool Send(uint32_t partition, uint64_t client, std::vector<Member> members);
   // Sends a single request to a node that is about to lead its partition. If no link takes it,
-  // `done` is never called.
-  void SendTo(raft::NodeId node, Member member);
+  // `done` is never called. The reply is awaited for `patience_ms` while another node leads.
+  void SendTo(raft::NodeId node, Member member, int64_t patience_ms);
 
   // Asks the receiver of the client's series, if there is one, to drop what hasn't run yet.
   // Releases up to 0.4.0 run it all the same.
@@ -80,6 +80,7 @@ class Delegations {
     size_t missing = 0;                                  // the number of those that haven't come
     size_t delivered = 0;           // all members before this one have their replies
     int64_t deposed_ms = 0;         // since when the node is known not to lead; 0: it isn't
+    int64_t patience_ms = 0;        // of SendTo; 0: as the router says
     std::vector<size_t> lost = {};  // the members that wait for verdicts, in their order
   };
   using SeriesById = std::map<uint64_t, Series>;  // by first_id

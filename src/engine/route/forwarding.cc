@@ -366,7 +366,9 @@ void Forwarding::HandOver(uint32_t partition, raft::NodeId to, std::string_view 
   auto end = [done = std::move(done)](const Verdict& ending) mutable {
     if (ending.reply.has_value()) done(/*has_room=*/ending.reply->error != kOutOfMemory);
   };
-  delegations_.SendTo(to, {.request = &request, .done = std::move(end)});
+  const Config& config = host_->FindPartition(partition)->host()->config();
+  delegations_.SendTo(to, {.request = &request, .done = std::move(end)},
+                      Handover::PatienceMs(config));
 }
 
 std::shared_ptr<Coordinator> Forwarding::NewCoordinator(std::vector<Coordinator::Member> members,

@@ -57,11 +57,12 @@ data::Database* ArrivedKeys::DatabaseAside(uint32_t physical) {
   return aside_->Logical(db);
 }
 
-// No durable key is evicted for these.
+// No durable key is evicted for these. So unless keys in memory can be, a little room stays free.
 bool ArrivedKeys::MakeRoom() {
+  const uint64_t limit = host_->config().maxmemory_bytes;
+  if (limit == 0 || host_->UsedMemory() + host_->parcel_sizes().usual <= limit) return true;
   Eviction& eviction = partition_->eviction();
-  return !eviction.OverMaxmemory() ||
-         (eviction.NextRank() == EvictionRank::kMemory && eviction.EnsureMemory());
+  return eviction.NextRank() == EvictionRank::kMemory && eviction.EnsureMemory();
 }
 
 Status ArrivedKeys::Unpack(const Parcel& parcel, data::Keyspace* keyspace,

@@ -77,9 +77,9 @@ void Handover::Continue() {
   }
   if (now_ms >= copy_->until_ms) return BeginTransfer();
   if (copy_->has_gap || copy_->copier.is_overrun()) BeginCopy(copy_->to, copy_->until_ms);
-  if (copy_->copier.HasMore() && !copy_->is_target_full) {
+  if (copy_->copier.HasMore()) {
     if (copy_->in_flight() < kMostParcelsInFlight) SendNext();
-  } else if (copy_->in_flight() == 0 && !IsInsideScript()) {
+  } else if (copy_->in_flight() == 0 && !(partition_->runs().runs_alone() && IsInsideScript())) {
     BeginTransfer();
   }
 }
@@ -94,6 +94,7 @@ void Handover::SendNext() {
     copy->has_gap |= number != copy->answered;
     copy->answered = std::max(copy->answered, number + 1);
     copy->is_target_full |= !has_room;
+    if (!has_room) copy->copier.EndWalk();
     copy->heard_ms = host_->clock().MonotonicMs();
     host_->NeedsTurnEnd(partition_);
   };
@@ -161,7 +162,7 @@ void Handover::SendLast(raft::NodeId to) {
   Parcel last = copy_->copier.PackLast(partition_->participant().unlogged());
   last.index = partition_->replica()->last_index();
   CHECK(last.is_last());
-  if (copy_->copier.has_left_out() || copy_->is_target_full) {
+  if (copy_->copier.has_left_out()) {
     LogWarning("{}: leadership moves without some keys in memory: {}", partition_->Name(),
                copy_->is_target_full ? "the next leader has reached its maxmemory"
                : copy_->next.number == 0 || host_->clock().MonotonicMs() >= copy_->until_ms

@@ -41,6 +41,12 @@ const data::Database* KeyCopier::FindDatabase(uint32_t physical) const {
   return database != nullptr && database->in_memory ? database : nullptr;
 }
 
+void KeyCopier::EndWalk() {
+  unwalked_.clear();
+  rounds_after_walk_ = kMostRoundsAfterWalk;
+  has_left_out_ = true;
+}
+
 bool KeyCopier::IsRoundDue() const {
   if (!unwalked_.empty()) return changed_bytes_ > sizes_.usual;
   return !changed_.empty() && rounds_after_walk_ < kMostRoundsAfterWalk;

@@ -35,6 +35,8 @@ class KeyCopier {
   // Whether more keys have changed than the last parcel could name. The copy is useless then.
   bool is_overrun() const { return is_overrun_; }
 
+  // Leaves out the keys that the walk hasn't come to.
+  void EndWalk();
   // Whether it is worth sending another parcel before the last one.
   bool HasMore() const;
   // These fill in `keys`, `uses` and `intents`. REQUIRES: !is_overrun().
