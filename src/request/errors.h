@@ -20,9 +20,8 @@ inline constexpr std::string_view kInternalError =
     "ERR internal error: this command met a fault of the server, and has changed nothing. The "
     "server's log says which; please report it";
 inline constexpr std::string_view kFarAboveMaxmemory =
-    "OOM the request would take twice as much memory as 'maxmemory' allows, and was rolled back: "
-    "do "
-    "it in several steps";
+    "OOM the request would take twice as much memory as 'maxmemory' allows, and was rolled "
+    "back: do it in several steps";
 inline constexpr std::string_view kTooManyChanges =
     "ERR the request would change more at once than request-changes-limit allows, and has changed "
     "nothing: do it in several steps";

@@ -32,8 +32,8 @@ enum class Attempted : uint8_t {
   kCommitLost,   // the commit of its distributed transaction got no answer
   kUndone,       // it ran at this node, which has stepped down, and the log lacks it
   // ---- A named attempt was lost, and the log has closed it.
-  kOutlived,  // its term or group has ended without a note of it
-  kRecalled,  // its recall is final without a note of it
+  kOutlived,  // its term or group has ended without a note of it, and its node may have, too
+  kRecalled,  // its recall is final without a note of it; or that end, at a node that lives
   kApplied,   // its note has no reply
 };
 

@@ -237,7 +237,7 @@ void Delegations::End(Series series) {
     Member& member = series.members[i];
     if (member.done == nullptr) continue;
     if (std::ranges::binary_search(series.lost, i)) {
-      member.done(verdicts.Take(member.routed, Attempted::kLost));
+      member.done(verdicts.Take(member.routed, series.link, Attempted::kLost));
       continue;
     }
     if (member.is_named()) verdicts.Forget(member.routed->request.number());

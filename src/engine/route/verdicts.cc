@@ -64,7 +64,7 @@ bool Verdicts::IsDue(const Routed& routed) const {
   return host_->NowMs() - home.lost.at(number).noticed_ms >= host_->RetryTimeoutMs();
 }
 
-Verdict Verdicts::Take(Routed* routed, Attempted if_unknown) {
+Verdict Verdicts::Take(Routed* routed, uint64_t link, Attempted if_unknown) {
   Home& home = homes_.at(routed->attempt_home);
   const uint64_t number = routed->request.number();
   const std::optional<Closing> closing = ClosingOf(home, number);
@@ -90,7 +90,8 @@ Verdict Verdicts::Take(Routed* routed, Attempted if_unknown) {
   host_->stats()->CountLostWrite(what);
   if (what == LostWrite::kReplyNotLogged) verdict.how = Attempted::kApplied;
   if (what == LostWrite::kNotApplied && closing.has_value()) {
-    verdict.how = closing->is_recalled ? Attempted::kRecalled : Attempted::kOutlived;
+    const bool is_harmless = closing->is_recalled || host_->PeerLives(link);
+    verdict.how = is_harmless ? Attempted::kRecalled : Attempted::kOutlived;
   }
   return verdict;
 }

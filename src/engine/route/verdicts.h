@@ -63,8 +63,9 @@ class Verdicts {
   void Lose(const Routed& routed);
   // Whether a lost attempt is closed or overdue.
   bool IsDue(const Routed& routed) const;
-  // Ends a lost attempt. `if_unknown`: how a read has ended for which the log has nothing.
-  Verdict Take(Routed* routed, Attempted if_unknown);
+  // Ends a lost attempt, which went by `link`. `if_unknown`: how a read has ended for which the log
+  // has nothing.
+  Verdict Take(Routed* routed, uint64_t link, Attempted if_unknown);
 
   // ---- What happens around them. `next_number`: above those of all attempts that have left.
   // `is_open`: whether the attempt with this number may still need its note.

@@ -114,7 +114,18 @@ TEST_CASE_FIXTURE(Noted,
   CHECK(model.AnswerOf("w1") == kLeadersLost);
 }
 
-TEST_CASE_FIXTURE(Noted, "nor is it repeated behind a later write that has a note") {
+TEST_CASE_FIXTURE(Noted, "a leader that still lives hasn't been ended by the request") {
+  model.Submit("w1");
+  for (const bool lives : {false, true}) {
+    FailOver();
+    model.peers_live = lives;
+    HearTerm();
+  }
+  CHECK(model.answers.empty());
+  CHECK_FALSE(model.router.idle());
+}
+
+TEST_CASE_FIXTURE(Noted, "a write isn't repeated behind a later write that has a note") {
   model.Submit("w1");
   model.Submit("w2");
   FailOver();
