@@ -42,6 +42,7 @@ MemoryBudget BudgetOf(const Config& config, uint64_t cores, uint64_t partitions)
   if (budget.retained_log == defaults.cluster_log_retention_bytes) {
     lower(&budget.retained_log, maxmemory / 10 / partitions);
   }
+  budget.purge_above = maxmemory + maxmemory / 4 + kFixedBytes / 2;
   return budget;
 }
 

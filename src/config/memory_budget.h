@@ -24,6 +24,8 @@ struct MemoryBudget {
   uint64_t write_buffers = 0;  // of all its stores; 0: each store has its own bound
   uint64_t block_cache = 0;
   uint64_t retained_log = 0;  // of each partition, for nodes that lag
+  // When the process takes more, freed pages go back to the system at once; 0: never.
+  uint64_t purge_above = 0;
 };
 
 // `cores`: those that have partitions. An option that isn't at its default wins over its share.

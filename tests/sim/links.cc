@@ -68,7 +68,9 @@ bool World::Machine::PeerLives(uint64_t link) {
   const bool is_heard = !wire.is_broken && !world_->AreCut(id_, peer.id_) &&
                         peer.stopped_until_us_ <= world_->now_us_;
   // Other mutants are caught without waiters that are given back to silent nodes.
-  return has_dialed ? world_->has_liveness_ && is_heard : !world_->has_notes_ || is_heard;
+  // The promise of a failover is for real nodes, which always send node heartbeats.
+  const bool has_heartbeats = world_->has_liveness_ || world_->bystanders_ != nullptr;
+  return has_dialed ? has_heartbeats && is_heard : !world_->has_notes_ || is_heard;
 }
 
 engine::PeerCore World::Machine::PeerOf(uint64_t link) {

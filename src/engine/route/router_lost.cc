@@ -111,7 +111,7 @@ void Router::JudgeLost(Lane* lane) {
     const auto place = it++;
     if (!verdicts_.IsDue(*place->second.routed)) continue;
     Lost lost = std::move(lane->lost.extract(place).mapped());
-    Verdict verdict = verdicts_.Take(lost.routed.get(), lost.routed->link, lost.how);
+    Verdict verdict = verdicts_.Take(lost.routed.get(), lane->link, lost.how);
     if (verdict.reply.has_value()) {
       Finish(std::move(lost.routed), std::move(*verdict.reply));
       continue;

@@ -153,13 +153,14 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;
   ++writing_;
-  const bool posted = thread_.TryPost([this, slot, job] {
+  const bool posted = thread_.TryPost([this, slot, job, purge_above = core_->budget().purge_above] {
     data::PersistStats stats;
     const Status status = data::PersistEntries(slot->store.get(), *job, true, &stats);
     // The log still has everything: end, and replay it into a newly opened store (docs/pitfalls.md
     // P52, P53).
     if (!status.ok()) Fatal("LevelDB write failed, ending: " + status.message());
     job->payloads.clear();
+    if (purge_above != 0 && ResidentBytes() > purge_above) PurgeAllocator();
     core_->PostFromAnyThread([this, slot, job, store_bytes = slot->store->ApproximateBytes("", ""),
                               stats] { Written(slot, *job, store_bytes, stats); });
   });
