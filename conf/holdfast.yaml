@@ -227,8 +227,8 @@ flush-interval-ms: 5000
 # Changes of this size are written to LevelDB before the interval is over. (bytes; 64kb to 1gb)
 flush-max-bytes: 64mb
 
-# Changes of a core that LevelDB hasn't taken yet; when there are more, writes wait. (bytes; 1mb to
-# 64gb)
+# Changes of a core that LevelDB hasn't taken yet; when there are more, writes wait. At its default,
+# it is lowered to fit maxmemory. (bytes; 1mb to 64gb)
 persist-queue-limit: 256mb
 
 # Size at which a file of the write-ahead log is finished and the next one begun. (bytes; 64kb to
@@ -328,8 +328,14 @@ join: ""
 cluster-snapshot-rate: 128mb
 
 # How much of each partition's log stays in memory for nodes that lag; one that needs more gets a
-# snapshot. During a snapshot four times as much stays, and at least 256mb. (bytes; 1mb to 64gb)
+# snapshot. During a snapshot four times as much stays, and at least 256mb. At its default, it is
+# lowered to fit maxmemory. (bytes; 1mb to 64gb)
 cluster-log-retention: 16mb
+
+# How long a leader that is to be replaced, or whose node stops, goes on serving while it copies its
+# databases in memory to the next one. Keys that haven't arrived by then are lost. (seconds; 0 to
+# 3600; CONFIG SET)
+handover-timeout: 30
 
 # A node that hears nothing from a leader for this long asks to become the leader. It doesn't wait
 # if the leader's process has ended. The same on all nodes. (milliseconds; 50 to 60000)
@@ -431,7 +437,8 @@ repl-ping-replica-period: 10
 # --- Memory ---
 
 # When the keys of the node and the buffers of its clients take more, maxmemory-policy decides; 0:
-# no limit. (bytes; CONFIG SET, for the whole cluster)
+# no limit. The buffers of the log and the stores follow it, so that the process takes at most 1.3
+# times as much and 32mb, or in a cluster 1.4 times. (bytes; CONFIG SET, for the whole cluster)
 maxmemory: 0
 
 # At maxmemory: noeviction refuses commands that need memory, the others delete keys: the least
@@ -439,14 +446,21 @@ maxmemory: 0
 # of all keys or only of those with an expiry (volatile). (CONFIG SET, for the whole cluster)
 maxmemory-policy: noeviction
 
-# Numbers of databases, as in '1 2', that are to be in memory only, for caches: a restart or a
-# failover empties them. One that has keys on disk stays as it is, with a warning, until FLUSHDB
-# MEMORY.
+# Numbers of databases, as in '1 2', or the word all, that are to be in memory only, for caches: a
+# failover, or the restart of a single node, empties them. One that has keys on disk stays as it is,
+# with a warning, until FLUSHDB MEMORY.
 memory-databases: ""
 
 # What maxmemory-policy is for the others, for databases in memory only. Their keys are evicted
 # first. same: as maxmemory-policy. (CONFIG SET, for the whole cluster)
 memory-databases-policy: same
+
+# Numbers of databases, as in '1 2', that are durable caches: logged and replicated like the others,
+# but evicted by cache-policy, and before any key of the others. (CONFIG SET, for the whole cluster)
+cache-databases: ""
+
+# What maxmemory-policy is for the others, for cache-databases. (CONFIG SET, for the whole cluster)
+cache-policy: allkeys-lru
 
 # How many keys are compared to choose one to delete. (keys; 1 to 1000; CONFIG SET, for the whole
 # cluster)
