@@ -161,6 +161,27 @@ void Cluster::Listen(net::Socket socket) {
       });
 }
 
+raft::NodeId Cluster::LastingSuccessor(const Side& side, engine::Partition* partition) const {
+  const raft::Group& group = partition->replica()->group();
+  const auto best_of = [&](absl::FunctionRef<bool(raft::NodeId)> is_asked) {
+    return Successor(group.membership(), *side.view, [&](raft::NodeId peer) {
+      return is_asked(peer) && !side.ending.contains(peer) ? group.StatusOf(peer) : std::nullopt;
+    });
+  };
+  const raft::NodeId best = best_of([](raft::NodeId) { return true; });
+  const bool are_spread = std::ranges::any_of(
+      engine_->map().partition_ids(), [&](uint32_t id) { return engine_->LeaderOf(id) != node_; });
+  if (best == raft::kNoNode || !are_spread || !partition->handover().IsWanted()) return best;
+  // The others have keys in memory of their own, so they share these.
+  std::vector<raft::NodeId> heirs;
+  for (const raft::NodeId voter : group.membership().voters) {
+    const bool is_fit = best_of([voter](raft::NodeId peer) { return peer == voter; }) == voter;
+    if (is_fit && side.view->plans.MayLead(voter)) heirs.push_back(voter);
+  }
+  if (heirs.empty()) return best;
+  return heirs[engine_->map().Get(partition->id()).number % heirs.size()];
+}
+
 Cluster::Leaving Cluster::HandOver(engine::Core& core, int64_t copy_until_ms) {
   // Else the successors would hand back what this node is planned to lead.
   if (core.number() == 0 && core.AllRead(kProtocolWithPlans)) {
@@ -171,23 +192,23 @@ Cluster::Leaving Cluster::HandOver(engine::Core& core, int64_t copy_until_ms) {
   Leaving leaving = Leaving::kDone;
   for (const auto& partition : core.partitions()) {
     const raft::Group& group = partition->replica()->group();
-    if (group.standing().role != raft::Role::kLeader) continue;
-    const auto status_if_it_stays = [&](raft::NodeId peer) {
-      return side->ending.contains(peer) ? std::nullopt : group.StatusOf(peer);
-    };
-    raft::NodeId successor = Successor(group.membership(), view(core), status_if_it_stays);
-    // Keys in memory aren't worth copying to a node that ends, too.
-    const int64_t until_ms = successor == raft::kNoNode ? 0 : copy_until_ms;
-    if (successor == raft::kNoNode) {
+    partition->arrived_keys().Close();
+    if (group.standing().role != raft::Role::kLeader) {
+      // It is about to lead, and then has to hand the keys on.
+      if (partition->arrived_keys().has_last_parcel())
+        leaving = std::max(leaving, Leaving::kTransfers);
+      continue;
+    }
+    raft::NodeId successor = LastingSuccessor(*side, partition.get());
+    const uint64_t term = group.standing().term;
+    const uint64_t first_term = side->handed_over.try_emplace(partition->id(), term).first->second;
+    // One that ends as well takes no keys in memory, and may hand the leadership back.
+    if (successor == raft::kNoNode && term == first_term && !partition->handover().IsWanted()) {
       successor = Successor(group.membership(), view(core), StatusIn(group));
     }
     if (successor == raft::kNoNode) continue;
-    // It came back in a later term, since the successor ends as well.
-    const auto [given, first] =
-        side->handed_over.try_emplace(partition->id(), group.standing().term);
-    if (!first && given->second != group.standing().term) continue;
     if (group.standing().transferring_to == raft::kNoNode) {
-      Transfer(partition.get(), successor, until_ms);
+      Transfer(partition.get(), successor, {.until_ms = copy_until_ms});
     }
     const bool is_copying = partition->handover().is_copying();
     leaving = std::max(leaving, is_copying ? Leaving::kCopies : Leaving::kTransfers);

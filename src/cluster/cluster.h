@@ -73,6 +73,9 @@ class Cluster final : private MetaTable {
   // What is known on this core. Valid until its next turn.
   const View& view(const engine::Core& core) const { return *sides_[core.number()]->view; }
   const Outages& outages(const engine::Core& core) const { return sides_[core.number()]->outages; }
+  bool IsEnding(const engine::Core& core, raft::NodeId node) const {
+    return sides_[core.number()]->ending.contains(node);
+  }
   // How long messages took to each other node and back. Any thread.
   std::vector<std::pair<raft::NodeId, Durations::Counts>> RoundTrips() const {
     return node_heartbeat_->RoundTrips();
@@ -192,7 +195,9 @@ class Cluster final : private MetaTable {
   void HandOn(Side* side, engine::Partition* partition, bool disk_hangs);
   // A refused transfer is tried again by a later Tick, if it is still needed.
   // See Handover::Transfer.
-  void Transfer(engine::Partition* partition, raft::NodeId to, int64_t copy_until_ms);
+  void Transfer(engine::Partition* partition, raft::NodeId to, engine::Handover::Terms terms);
+  // For a node that ends: one that doesn't. kNoNode: there is none.
+  raft::NodeId LastingSuccessor(const Side& side, engine::Partition* partition) const;
   void Report(Side* side, engine::Partition& partition);
   // Core 0: what this node's record is to say, but for its state.
   NodeRecord OwnRecord(const Side& side) const;

@@ -135,7 +135,8 @@ void Cluster::Reconcile(Side* side, engine::Partition* partition, bool hands_ove
       hands_over ? ReconcileStep{{}, Successor(group.membership(), *side->view, StatusIn(group))}
                  : StepOf(side, partition);
   if (step.transfer_to != raft::kNoNode) {
-    Transfer(partition, step.transfer_to, /*copy_until_ms=*/hands_over ? 0 : INT64_MAX);
+    Transfer(partition, step.transfer_to,
+             {.until_ms = hands_over ? 0 : INT64_MAX, .is_optional = step.is_optional});
   } else if (step.change.has_value()) {
     CheckChange(node_, partition->id(), group.membership(), *side->view, *step.change);
     const raft::Proposal proposal = replica->ChangeMembership(*step.change);
@@ -175,7 +176,8 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   }
   if (!step.nothing()) return step;
   // Plans still name leaders for a moment after `rebalance no`, and would undo a CLUSTER TRANSFER.
-  if (!config.rebalance && !view.plans.IsGathered(id) && view.plans.MayLead(node_)) return step;
+  step.is_optional = !view.plans.IsGathered(id) && view.plans.MayLead(node_);
+  if (!config.rebalance && step.is_optional) return step;
   step.transfer_to = PlannedLeader(node_, id, group.membership(), view, for_plans);
   if (step.nothing()) return step;
   // Each attempt holds up the partition's writes, and that node may hand it on again.
@@ -197,13 +199,13 @@ void Cluster::HandOn(Side* side, engine::Partition* partition, bool disk_hangs) 
   const bool is_stuck = disk_hangs || (unready_ms >= kUnreadyMs && standing.ready);
   if (!is_stuck || standing.transferring_to != raft::kNoNode) return;
   const raft::NodeId next = NextInTurn(node_, group.membership(), *side->view, StatusIn(group));
-  if (next != raft::kNoNode) Transfer(partition, next, /*copy_until_ms=*/0);
+  if (next != raft::kNoNode) Transfer(partition, next, {.until_ms = 0});
 }
 
-void Cluster::Transfer(engine::Partition* partition, raft::NodeId to, int64_t copy_until_ms) {
+void Cluster::Transfer(engine::Partition* partition, raft::NodeId to,
+                       engine::Handover::Terms terms) {
   const bool has_begun = partition->handover().is_copying();
-  if (partition->handover().Transfer(to, copy_until_ms) != raft::Refusal::kNone || has_begun)
-    return;
+  if (partition->handover().Transfer(to, terms) != raft::Refusal::kNone || has_begun) return;
   LogNotice("{}: hands leadership over to node {}", partition->Name(), FormatId(to));
 }
 
@@ -218,8 +220,8 @@ engine::Colocation Cluster::ColocateLeaders(const engine::Core& core,
   }
   const bool lacks_leader = std::ranges::any_of(
       partitions, [this](uint32_t id) { return engine_->LeaderOf(id) == raft::kNoNode; });
-  const bool keeps_keys = engine_->DatabasesInMemory() == 0 || core.AllRead(kProtocolWithParcels);
-  const bool may_move = core.config().rebalance && keeps_keys;
+  // One node may lack the room for the keys in memory of several.
+  const bool may_move = core.config().rebalance && engine_->DatabasesInMemory() == 0;
   if (!required && !may_move) return lacks_leader ? kSoon : kNo;
   if (lacks_leader || now_ms - side->apart_at_ms > kApartPauseMs) side->apart_since_ms = now_ms;
   side->apart_at_ms = now_ms;

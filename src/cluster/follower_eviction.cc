@@ -62,7 +62,7 @@ void FollowerEviction::Tick(engine::Core& core, const View& view) {
         static_cast<uint64_t>(kept_of_slot * static_cast<double>(SlotCount(*one))));
   }
   const uint64_t used = core.UsedMemory();
-  if (used <= limit || copies.empty() || core.paused()) return;
+  if (used <= limit || bytes == 0 || core.paused()) return;
   if (core.HasVictims(engine::EvictionRank::kMemory)) return;
   // Each copy gives the part of its bytes by which the node is above the limit. Beside a durable
   // cache most of the memory may be that of other keys.

@@ -189,7 +189,7 @@ class PartitionHost {
   virtual void SendTxnMessage(uint32_t /*partition*/, TxnMessage /*message*/,
                               absl::AnyInvocable<void(PeerReply)> /*done*/) {}
   // Takes the bytes to ArrivedKeys::Receive of the partition at that node. `done` is called later,
-  // on this loop, with its result, if that node answers.
+  // on this loop, with its result, if that node answers and isn't stopping.
   virtual void HandOver(uint32_t /*partition*/, raft::NodeId /*to*/, std::string_view /*bytes*/,
                         absl::AnyInvocable<void(bool has_room)> /*done*/) {}
   virtual ParcelSizes parcel_sizes() const { return {}; }

@@ -21,7 +21,10 @@ inline constexpr std::string_view kInternalError =
     "server's log says which; please report it";
 inline constexpr std::string_view kFarAboveMaxmemory =
     "OOM the request would take twice as much memory as 'maxmemory' allows, and was rolled "
-    "back: do it in several steps";
+    "back, which deletes the keys in memory that it had changed: do it in several steps";
+inline constexpr std::string_view kQueueAboveMaxmemory =
+    "OOM the queued commands of this transaction take more memory than 'maxmemory': send them in "
+    "several transactions";
 inline constexpr std::string_view kTooManyChanges =
     "ERR the request would change more at once than request-changes-limit allows, and has changed "
     "nothing: do it in several steps";

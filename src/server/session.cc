@@ -401,7 +401,7 @@ void Session::CountForUser(size_t bytes) const {
 void Session::PaceOperations() {
   // Replies in the queue don't count: they may stand behind that of an operation which waits.
   const size_t most = lags_in_reading ? kMostUnreadBytes / 2 : kMostUnreadBytes;
-  const bool lags = connection_.pending_bytes() > most;
+  const bool lags = connection_.pending_bytes() > most && !shuts_down_;
   if (lags == lags_in_reading) return;
   lags_in_reading = lags;
   lags ? PaceInput() : core->forwarding().EndPause(id);
@@ -617,6 +617,7 @@ void Session::CloseForShutdown() {
   stalled_ = true;
   shuts_down_ = true;
   close_after_reply = true;
+  PaceOperations();
   // A client that waits may just have got what it waits for, which must not be lost.
   if (wait() != nullptr) EndWait(engine::WaitEnd::kShutdown);
   MarkDirty();

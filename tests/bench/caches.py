@@ -49,8 +49,9 @@ def bounded(options: argparse.Namespace) -> None:
     for limit, size in () if options.smoke else ((100, 1000), (100, 10_000), (1024, 10_000)):
         try:
             nodes = cluster(partitions=4, cores=1, maxmemory=f"{limit}mb", maxmemory_policy="allkeys-lru", cluster_retry_timeout=20_000)
+            snapshots = -sum(each.log_text().count("is the snapshot") for each in nodes)  # of joining
             write_new_keys(nodes[0].port, min(4 * limit, 2048), size)
-            snapshots = sum(each.log_text().count("is the snapshot") for each in nodes)
+            snapshots += sum(each.log_text().count("is the snapshot") for each in nodes)
             print(f"{limit:8}mb{4:11}{size:8}  three nodes: {[each.peak_kb() >> 10 for each in nodes]} MB, {snapshots} snapshots", flush=True)
         finally:
             harness.discard_servers()
@@ -72,15 +73,19 @@ def in_memory(options: argparse.Namespace) -> None:
 
 
 def hit_rate_of(port: int, keys: int, batches: int) -> float:
-    """Of the second half of a Zipf load that writes what it misses. Each batch takes 10 ms, as recency goes by the clock."""
+    """Of the second half of a Zipf load that writes what it misses.
+
+    Each batch takes 10 ms, as recency goes by the clock. Values have 100 to 2000 bytes: with one size, the result would depend on
+    which side of an allocator's size class it falls.
+    """
     weights = list(itertools.accumulate(1 / rank for rank in range(1, keys + 1)))
-    draws, page, hits = random.Random(1), b"p" * 1000, []
+    draws, hits = random.Random(1), []
     with Client(port) as c:
         for _ in range(batches):
             until = time.monotonic() + 0.01
             names = draws.choices(range(keys), cum_weights=weights, k=200)
             misses = [name for name, value in zip(names, c.pipeline([("GET", name) for name in names])) if value is None]
-            c.pipeline([("SET", name, page) for name in misses])
+            c.pipeline([("SET", name, b"p" * (100 + name * 7919 % 1900)) for name in misses])
             hits.append(1 - len(misses) / len(names))
             time.sleep(max(0, until - time.monotonic()))
     return statistics.mean(hits[batches // 2 :])

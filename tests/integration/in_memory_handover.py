@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 """A planned change of leader copies a large database in memory while it serves."""
 
+# long tests: faults
 # also under: asan tsan
 
 import itertools
 import random
+import time
 
-from harness import Server, equal, main, scaled, test, wait_for, working
-from nodes import cluster, lead_all, leader_of, node_id, others, paused, raft
+from harness import Server, equal, long, main, scaled, test, wait_for, working
+from nodes import cluster, lead_all, leader_of, node_id, others, paused, raft, spread_leaders
+from placed import placed, places
+from slots import key_of
 
 PADDING = random.randbytes(1000)
 OPTIONS = {"memory_databases": "0 1", "rebalance": "no", "cluster_election_timeout": 2000, "cluster_retry_timeout": 20_000}
@@ -135,6 +139,66 @@ def a_full_target_evicts_no_durable_key_for_them():
         assert 10_000 < c("DBSIZE") < 20_000, c("DBSIZE")
         equal(durable("DBSIZE"), 1000, policy)
         equal("has reached its maxmemory" in leader.log_text(), policy == "noeviction")
+
+
+@test(120)
+def a_stopping_node_gets_nothing_back_and_shares_its_partitions_out():
+    nodes = cache_cluster(partitions=6, cores=1, rebalance="yes")
+    stopped, *lasting = nodes
+    c = lasting[0].client(timeout=60)
+    fill(c, 12_000)
+    fill(c, scaled(10_000) // 200 * 200, key_of(0, 6).join("{}"))
+    count, reader = c("DBSIZE"), lasting[1].client(timeout=60)
+    spread_leaders(nodes)
+    with working(lambda: equal(reader("MGET", *(f"k{i}" for i in range(30))).count(None), 0)):
+        equal(stopped.terminate(), 0)
+    equal(c("DBSIZE"), count)
+    equal([sum(raft(each, f"partition_{p}")["role"] == "leader" for p in range(6)) for each in lasting], [3, 3])
+
+
+@test(120)
+def a_target_that_stops_as_the_transfer_comes_loses_no_key():
+    nodes = cache_cluster(cluster_election_timeout=1000)
+    fill(nodes[0].client(), 2000)
+    for _ in range(6):
+        leader = leader_of(nodes)
+        target = others(nodes, leader)[0]
+        target_id = node_id(target)
+        with leader.client(timeout=60) as c:
+            wait_for("it is asked", lambda c=c, target_id=target_id: c.ask("CLUSTER", "TRANSFER", 0, target_id) == "OK")
+            time.sleep(random.uniform(0, 0.03))
+            equal((target.terminate(), c("DBSIZE")), (0, 2000))
+        target.start()
+
+
+@long
+@test(120)
+def leaders_are_balanced_only_if_all_keys_go_along():
+    nodes = placed(size=3, factor=2, partitions=3, **(OPTIONS | {"rebalance": "yes"}))
+    c = nodes[0].client(timeout=60)
+    wait_for("they are in memory", lambda: c.info("holdfast")["databases_in_memory"] == "0,1")
+    wait_for("each leads one", lambda: len({row["leader"] for row in places(nodes[0])}) == 3)
+    c("CONFIG", "SET", "rebalance", "no")
+    row = places(nodes[0])[0]
+    (other,) = row["voters"] - {row["leader"]}
+    wait_for("it has moved", lambda: c.ask("CLUSTER", "TRANSFER", 0, other) and places(nodes[0])[0]["leader"] == other)
+    c("SETRANGE", key_of(0, 3), 9 << 20, "x")
+    c("CONFIG", "SET", "rebalance", "yes")
+    wait_for("it is given up", lambda: any("leadership stays" in each.log_text() for each in nodes), 60)
+    equal((c("DBSIZE"), places(nodes[0])[0]["leader"]), (1, other))
+
+
+@test
+def a_busy_script_doesnt_hold_up_a_stop():
+    nodes = cache_cluster(handover_timeout=600, busy_reply_threshold=100)
+    leader = leader_of(nodes)
+    c, stuck = leader.client(), leader.client()
+    fill(c, 2000)
+    stuck.send("EVAL", "redis.call('SET', KEYS[1], 1) while true do end", 1, "k0")
+    wait_for("it is busy", lambda: str(c.ask("GET", "k0")).startswith("BUSY"))
+    leader.allow_exit()
+    c.send("SHUTDOWN", "NOSAVE", "NOW")
+    leader.wait_exit()
 
 
 if __name__ == "__main__":

@@ -39,10 +39,12 @@ def a_durable_cache_stays_near_its_limit():
 def so_does_each_node_of_a_cluster():
     needs_the_usual_allocator()
     nodes = cluster(cores=1, partitions=4, maxmemory="100mb", maxmemory_policy="allkeys-lru", cluster_retry_timeout=20_000)
+    snapshots = sum(each.log_text().count("is the snapshot") for each in nodes)
     write(nodes[0], 300 * MIB, 10_000)
+    if sum(each.log_text().count("is the snapshot") for each in nodes) > snapshots:
+        skip("a node has lagged, and a snapshot takes memory of its own")
     for each in nodes:
-        # One that has lagged has had two copies of a partition.
-        assert each.peak_kb() <= 172 << 10 or "is the snapshot" in each.log_text(), each.peak_kb() >> 10
+        assert each.peak_kb() <= 172 << 10, each.peak_kb() >> 10
 
 
 @test

@@ -173,8 +173,8 @@ void World::CheckHandover() {
     node->SetParcelSizes({.usual = 200, .most = fault == Fault::kSmallLastParcel ? 600u : 60'000u});
     if (fault == Fault::kLostParcels) node->parcel_faults().LoseSome();
     const auto most_ms = static_cast<int64_t>(fault == Fault::kNoTime ? 1 + fault_us / 1000 : 5000);
-    (void)node->partition(partition)->handover().Transfer(target,
-                                                          node->clock().MonotonicMs() + most_ms);
+    (void)node->partition(partition)->handover().Transfer(
+        target, {.until_ms = node->clock().MonotonicMs() + most_ms});
   });
   cache_->Write(origin);
   RunUntil(now_us_ + fault_us);

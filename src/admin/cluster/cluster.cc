@@ -359,6 +359,8 @@ void ClusterTransfer(ExecContext& ctx) {
   engine::CoreState& state = *ctx.partition().host()->core();
   const engine::Core& core = state.engine().core(state.number());
   if (const cluster::Cluster* const all = ServicesOf(core).cluster) {
+    if (all->IsEnding(core, id))
+      return ctx.Error("ERR Node " + FormatId(id) + " can't lead: it is stopping");
     const cluster::Plans& plans = all->view(core).plans;
     if (!plans.MayLead(id) && plans.MayLead(core.engine().identity().node_id)) {
       return ctx.Error("ERR Node " + FormatId(id) + " isn't to lead: its zone is among " +
@@ -375,7 +377,7 @@ void ClusterTransfer(ExecContext& ctx) {
     return ctx.Error("ERR Node " + FormatId(id) +
                      " lacks too much of the log, or is being repaired");
   }
-  switch (ctx.partition().handover().Transfer(id)) {
+  switch (ctx.partition().handover().Transfer(id, {})) {
     case raft::Refusal::kNone:
       return ctx.reply.Simple("OK");
     case raft::Refusal::kTransferring:

@@ -18,6 +18,7 @@ struct ReconcileStep {
   std::optional<raft::ChangeMembership> change;
   // The node that is to lead instead of this one, which leaves the cluster; kNoNode: no transfer.
   raft::NodeId transfer_to = raft::kNoNode;
+  bool is_optional = false;  // the transfer only balances the leaders
 
   bool nothing() const { return !change.has_value() && transfer_to == raft::kNoNode; }
 };

@@ -98,16 +98,15 @@ void Delegations::SendToCore(const Series& series) {
   });
 }
 
-void Delegations::SendTo(raft::NodeId node, Member member, int64_t patience_ms) {
+void Delegations::SendTo(raft::NodeId node, Member member, int64_t patience_ms, bool keeps_order) {
   Series series{member.request->partition, node, home_.LinkTo(node), {}};
   series.first_id = TakeIds(1);
   series.patience_ms = patience_ms;
   member.request->id = series.first_id;
   const std::string bytes = EncodePeerRequest(*member.request);
   if (series.link == 0 || bytes.size() > home_.MaxItemBytes()) return;
-  const bool is_sent =
-      home_.Send(series.link, transport::ItemKind::kRequest, bytes, series.first_id);
-  if (!is_sent) return;
+  const uint64_t stream = keeps_order ? UINT64_MAX - series.partition : series.first_id;
+  if (!home_.Send(series.link, transport::ItemKind::kRequest, bytes, stream)) return;
   series.members.push_back(std::move(member));
   Keep(std::move(series));
 }

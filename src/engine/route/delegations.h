@@ -48,7 +48,8 @@ class Delegations {
   bool Send(uint32_t partition, uint64_t client, std::vector<Member> members);
   // Sends a single request to a node that is about to lead its partition. If no link takes it,
   // `done` is never called. The reply is awaited for `patience_ms` while another node leads.
-  void SendTo(raft::NodeId node, Member member, int64_t patience_ms);
+  // Those with `keeps_order` don't overtake each other.
+  void SendTo(raft::NodeId node, Member member, int64_t patience_ms, bool keeps_order);
 
   // Asks the receiver of the client's series, if there is one, to drop what hasn't run yet.
   // Releases up to 0.4.0 run it all the same.

@@ -364,11 +364,12 @@ void Forwarding::HandOver(uint32_t partition, raft::NodeId to, std::string_view 
   request.type = PeerRequestType::kHandover;
   request.commands.push_back({nullptr, 0, OwnedArgs({&bytes, 1})});
   auto end = [done = std::move(done)](const Verdict& ending) mutable {
-    if (ending.reply.has_value()) done(/*has_room=*/ending.reply->error != kOutOfMemory);
+    if (!ending.reply.has_value() || ending.reply->error == kTryAgain) return;
+    done(/*has_room=*/ending.reply->error != kOutOfMemory);
   };
   const Config& config = host_->FindPartition(partition)->host()->config();
   delegations_.SendTo(to, {.request = &request, .done = std::move(end)},
-                      Handover::PatienceMs(config));
+                      Handover::PatienceMs(config), /*keeps_order=*/!bytes.empty());
 }
 
 std::shared_ptr<Coordinator> Forwarding::NewCoordinator(std::vector<Coordinator::Member> members,

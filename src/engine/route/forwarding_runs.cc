@@ -124,6 +124,9 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
   Partition* partition = host_->FindPartition(request.partition);
   const Origin origin{{home, caller, request.id}, request.address};
   if (request.type == PeerRequestType::kHandover) {
+    if (partition->arrived_keys().is_closed()) {
+      return ReplyToPeer(origin.place, PeerReply::Error(kTryAgain));
+    }
     const bool has_room = partition->arrived_keys().Receive(request.commands[0].args.args()[0]);
     return ReplyToPeer(origin.place, has_room ? PeerReply() : PeerReply::Error(kOutOfMemory));
   }

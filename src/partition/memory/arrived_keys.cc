@@ -25,14 +25,16 @@ bool ArrivedKeys::Receive(std::string_view bytes) {
 }
 
 bool ArrivedKeys::PutAside(const Parcel& parcel) {
+  // It has come late, by an earlier link.
+  if (aside_ != nullptr && parcel.place < next_) return true;
   if (parcel.place != next_) DropAside();
   if (aside_ == nullptr) aside_ = partition_->NewKeyspace();
   next_ = parcel.place.Next();
   bool has_room = true;
   const Status status = Unpack(
       parcel, aside_.get(), [this](uint32_t physical) { return DatabaseAside(physical); },
-      [this, &has_room] {
-        has_room = has_room && MakeRoom();
+      [&] {
+        has_room = has_room && MakeRoom(parcel.may_evict);
         return has_room;
       });
   if (!status.ok()) {
@@ -58,11 +60,11 @@ data::Database* ArrivedKeys::DatabaseAside(uint32_t physical) {
 }
 
 // No durable key is evicted for these. So unless keys in memory can be, a little room stays free.
-bool ArrivedKeys::MakeRoom() {
+bool ArrivedKeys::MakeRoom(bool may_evict) {
   const uint64_t limit = host_->config().maxmemory_bytes;
   if (limit == 0 || host_->UsedMemory() + host_->parcel_sizes().usual <= limit) return true;
   Eviction& eviction = partition_->eviction();
-  return eviction.NextRank() == EvictionRank::kMemory && eviction.EnsureMemory();
+  return may_evict && eviction.NextRank() == EvictionRank::kMemory && eviction.EnsureMemory();
 }
 
 Status ArrivedKeys::Unpack(const Parcel& parcel, data::Keyspace* keyspace,
@@ -103,7 +105,11 @@ void ArrivedKeys::Adopt() {
     return DropAside();
   }
   data::Keyspace& keyspace = partition_->keyspace();
-  if (aside_ != nullptr && last->place == next_) keyspace.TakeDatabasesInMemory(aside_.get());
+  if (aside_ != nullptr && last->place == next_) {
+    keyspace.TakeDatabasesInMemory(aside_.get());
+  } else if (last->place.number > 0) {
+    LogDropped("a parcel is missing, and only the last one is kept");
+  }
   DropAside();
   const auto database_of = [&keyspace](uint32_t physical) {
     data::Database* const database = keyspace.Physical(physical);

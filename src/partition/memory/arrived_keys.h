@@ -35,6 +35,12 @@ class ArrivedKeys {
   // Frees what has come in vain.
   void Tick(int64_t now_ms);
 
+  // The node is stopping: it gets no more parcels, so that their sender stays the leader.
+  void Close() { is_closed_ = true; }
+  bool is_closed() const { return is_closed_; }
+  // Whether a transfer to this node may be on its way.
+  bool has_last_parcel() const { return last_.has_value(); }
+
   // Null without such keys.
   data::Keyspace* keyspace() const { return aside_.get(); }
   uint64_t MemoryBytes() const { return aside_ == nullptr ? 0 : aside_->MemoryBytes(); }
@@ -43,7 +49,7 @@ class ArrivedKeys {
   bool PutAside(const Parcel& parcel);
   // The database of aside_ with this physical number; null when it can have no further one.
   data::Database* DatabaseAside(uint32_t physical);
-  bool MakeRoom();
+  bool MakeRoom(bool may_evict);
   // Applies the parcel's effects to `keyspace`. `database_of` returns null for keys that are to be
   // skipped. Where `has_room` says no, a key is deleted instead of replaced.
   Status Unpack(const Parcel& parcel, data::Keyspace* keyspace,
@@ -59,6 +65,7 @@ class ArrivedKeys {
   uint64_t max_revision_ = 0;  // of all keys that were unpacked
   std::optional<Parcel> last_;
   int64_t received_ms_ = 0;  // monotonic
+  bool is_closed_ = false;
 };
 
 }  // namespace holdfast::engine

@@ -12,6 +12,8 @@ namespace holdfast::engine {
 namespace {
 
 constexpr uint64_t kMostParcelsInFlight = 4;
+// After an optional transfer was given up.
+constexpr int64_t kRestOfTransfersMs = 300'000;
 
 }  // namespace
 
@@ -38,31 +40,38 @@ bool Handover::IsWanted() const {
 
 // ---- While the leader serves
 
-raft::Refusal Handover::Transfer(raft::NodeId to, int64_t until_ms) {
+raft::Refusal Handover::Transfer(raft::NodeId to, Terms terms) {
   if (is_copying()) {
-    copy_->until_ms = std::min(copy_->until_ms, until_ms);
+    copy_->terms.until_ms = std::min(copy_->terms.until_ms, terms.until_ms);
+    copy_->terms.is_optional &= terms.is_optional;
     return copy_->to == to ? raft::Refusal::kNone : raft::Refusal::kTransferring;
   }
   const int64_t now_ms = host_->clock().MonotonicMs();
-  until_ms = std::min(until_ms, now_ms + host_->config().handover_timeout_s * 1000);
+  terms.until_ms = std::min(terms.until_ms, now_ms + host_->config().handover_timeout_s * 1000);
   const raft::Group& group = partition_->replica()->group();
   const bool may_transfer = partition_->ready() && !group.changing() && to != group.self() &&
                             std::ranges::count(group.membership().voters, to) > 0;
   const bool copies = may_transfer && IsWanted() && host_->AllRead(kProtocolWithParcels) &&
-                      Bytes() > host_->parcel_sizes().usual && now_ms < until_ms;
+                      Bytes() > host_->parcel_sizes().usual && now_ms < terms.until_ms;
   if (!copies) return partition_->replica()->Transfer(to);
-  BeginCopy(to, until_ms);
+  if (terms.is_optional && now_ms < optional_from_ms_) return raft::Refusal::kInvalid;
+  BeginCopy(to, terms);
   host_->NeedsTurnEnd(partition_);
   return raft::Refusal::kNone;
 }
 
-void Handover::BeginCopy(raft::NodeId to, int64_t until_ms) {
+void Handover::BeginCopy(raft::NodeId to, Terms terms) {
   copy_ = std::make_shared<Copy>(
       Copy{.to = to,
-           .until_ms = until_ms,
+           .terms = terms,
            .copier = KeyCopier(&partition_->keyspace(), host_->parcel_sizes()),
            .next = {.term = partition_->leadership().term(), .copy = ++copies_},
            .heard_ms = host_->clock().MonotonicMs()});
+}
+
+void Handover::GiveUp(std::string_view reason) {
+  LogWarning("{}: leadership stays with the keys in memory: {}", partition_->Name(), reason);
+  DropCopy();
 }
 
 void Handover::Continue() {
@@ -71,15 +80,21 @@ void Handover::Continue() {
   if (partition_->leadership().leaves() || partition_->is_sealed()) return;
   const int64_t now_ms = host_->clock().MonotonicMs();
   if (copy_->in_flight() > 0 && now_ms - copy_->heard_ms > PatienceMs(host_->config())) {
-    LogWarning("{}: leadership stays, since the next leader doesn't confirm the keys in memory",
-               partition_->Name());
-    return DropCopy();
+    return GiveUp("the next leader doesn't confirm them");
   }
-  if (now_ms >= copy_->until_ms) return BeginTransfer();
-  if (copy_->has_gap || copy_->copier.is_overrun()) BeginCopy(copy_->to, copy_->until_ms);
+  // A script that others get BUSY for may never end.
+  const bool is_late = now_ms >= copy_->terms.until_ms;
+  const bool waits_for_script = partition_->runs().runs_alone() && IsInsideScript();
+  const bool cant_wait = is_late || (waits_for_script && !partition_->runs().WhyBusy(0).empty());
+  if (copy_->terms.is_optional && (cant_wait || copy_->copier.has_left_out())) {
+    optional_from_ms_ = now_ms + kRestOfTransfersMs;
+    return GiveUp(cant_wait ? "they can't be copied in time" : WhyLeftOut());
+  }
+  if (cant_wait) return BeginTransfer();
+  if (copy_->has_gap || copy_->copier.is_overrun()) BeginCopy(copy_->to, copy_->terms);
   if (copy_->copier.HasMore()) {
     if (copy_->in_flight() < kMostParcelsInFlight) SendNext();
-  } else if (copy_->in_flight() == 0 && !(partition_->runs().runs_alone() && IsInsideScript())) {
+  } else if (copy_->in_flight() == 0 && !waits_for_script) {
     BeginTransfer();
   }
 }
@@ -104,6 +119,7 @@ void Handover::SendNext() {
 
 std::string Handover::Encode(Parcel parcel) {
   parcel.place = std::exchange(copy_->next, copy_->next.Next());
+  parcel.may_evict = !copy_->terms.is_optional;
   parcel.sent_ns = static_cast<uint64_t>(host_->clock().MonotonicNs());
   return EncodeParcel(parcel, /*is_whole=*/host_->AllRead(kProtocolWithParcels));
 }
@@ -158,16 +174,14 @@ bool Handover::IsInsideScript() const {
 }
 
 void Handover::SendLast(raft::NodeId to) {
-  if (copy_ == nullptr || copy_->to != to || copy_->copier.is_overrun()) BeginCopy(to, 0);
+  if (copy_ == nullptr || copy_->to != to || copy_->copier.is_overrun())
+    BeginCopy(to, {.until_ms = 0});
   Parcel last = copy_->copier.PackLast(partition_->participant().unlogged());
   last.index = partition_->replica()->last_index();
   CHECK(last.is_last());
   if (copy_->copier.has_left_out()) {
     LogWarning("{}: leadership moves without some keys in memory: {}", partition_->Name(),
-               copy_->is_target_full ? "the next leader has reached its maxmemory"
-               : copy_->next.number == 0 || host_->clock().MonotonicMs() >= copy_->until_ms
-                   ? "there is no time to copy more than 8 MB, or a key takes more"
-                   : "they take more than 8 MB each, or have changed too fast");
+               WhyLeftOut());
   }
   const std::string bytes = Encode(std::move(last));
   DropCopy();
@@ -175,6 +189,15 @@ void Handover::SendLast(raft::NodeId to) {
   awaited_until_ms_ = 0;
   Ask({}, &awaited_probe_);
   Ask(bytes, &awaited_);
+}
+
+std::string_view Handover::WhyLeftOut() const {
+  if (copy_->is_target_full) return "the next leader has reached its maxmemory";
+  if (!host_->AllRead(kProtocolWithParcels)) return "nodes of release 0.4.0 take 8 MB at most";
+  if (host_->clock().MonotonicMs() >= copy_->terms.until_ms) {
+    return "there is no time to copy more than 8 MB";
+  }
+  return "they take more than 8 MB each, or have changed too fast";
 }
 
 void Handover::Ask(std::string_view bytes, std::shared_ptr<char>* awaited) {

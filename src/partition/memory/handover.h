@@ -11,7 +11,7 @@
 // other leader commits an entry first, and so does this one if the transfer fails.
 //
 // A key may be missing afterwards, but is never stale. So a full target or the deadline only ends
-// the copying early.
+// the copying early, unless the transfer is optional.
 //
 // A member of its partition. Only the core's own thread may use it, but for NoteChange, which
 // needs the core lock.
@@ -39,9 +39,15 @@ class Handover {
   // How long the target may leave parcels unanswered.
   static int64_t PatienceMs(const Config& config);
 
-  // As Replica::Transfer, but many keys are copied first: for handover-timeout, and not beyond
-  // `until_ms` (monotonic). The transfer is given up if the target stops answering meanwhile.
-  raft::Refusal Transfer(raft::NodeId to, int64_t until_ms = INT64_MAX);
+  struct Terms {
+    int64_t until_ms = INT64_MAX;  // monotonic: the copying ends then, or after handover-timeout
+    // The transfer only balances the load. It is given up, and refused for some minutes, rather
+    // than leave keys out or have the target evict.
+    bool is_optional = false;
+  };
+  // As Replica::Transfer, but many keys are copied first. The transfer is given up if the target
+  // stops answering meanwhile.
+  raft::Refusal Transfer(raft::NodeId to, Terms terms);
   // The node that gets keys for a transfer which hasn't begun yet; kNoNode: none.
   raft::NodeId copies_to() const { return is_copying() ? copy_->to : raft::kNoNode; }
   bool is_copying() const { return copy_ != nullptr && !copy_->is_transferring; }
@@ -71,7 +77,7 @@ class Handover {
  private:
   struct Copy {
     raft::NodeId to;
-    int64_t until_ms;  // monotonic
+    Terms terms;
     KeyCopier copier;
     Parcel::Place next;     // of the next parcel
     int64_t heard_ms;       // of the last answer, or since when one is awaited
@@ -84,12 +90,14 @@ class Handover {
   };
 
   size_t Bytes() const;
-  void BeginCopy(raft::NodeId to, int64_t until_ms);
+  void BeginCopy(raft::NodeId to, Terms terms);
+  void GiveUp(std::string_view reason);
   void SendNext();
   void BeginTransfer();
   // Whether memory has changes of which the log doesn't know yet that they may have happened.
   bool IsInsideScript() const;
   void SendLast(raft::NodeId to);
+  std::string_view WhyLeftOut() const;
   std::string Encode(Parcel parcel);
   void Ask(std::string_view bytes, std::shared_ptr<char>* awaited);
 
@@ -97,6 +105,7 @@ class Handover {
   PartitionHost* const host_;
   std::shared_ptr<Copy> copy_;  // until the last parcel is sent; answers may outlive it
   uint64_t copies_ = 0;
+  int64_t optional_from_ms_ = 0;  // monotonic
   raft::NodeId sent_to_ = raft::kNoNode;
   // The answers that are missing; null: it has come. They may outlive the partition.
   std::shared_ptr<char> awaited_;

@@ -43,7 +43,7 @@ class KeyCopier {
   Parcel PackNext();
   Parcel PackLast(const std::map<data::TxnId, data::WriteSet>& intents);
 
-  // After PackLast: whether a key was left out.
+  // Whether a key was left out so far.
   bool has_left_out() const { return has_left_out_; }
 
  private:

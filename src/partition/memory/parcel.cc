@@ -11,6 +11,7 @@ std::string EncodeParcel(const Parcel& parcel, bool is_whole) {
   AppendFields(&bytes, parcel.intents);
   if (!is_whole) return bytes;
   AppendFields(&bytes, parcel.place);
+  AppendFields(&bytes, parcel.may_evict);
   AppendFields(&bytes, parcel.sent_ns);
   AppendFields(&bytes, parcel.uses);
   return bytes;
@@ -21,7 +22,8 @@ std::optional<Parcel> DecodeParcel(std::string_view bytes) {
   Parcel parcel;
   const auto read = [&in](auto*... fields) { return (ReadFields(&in, fields) && ...); };
   if (!read(&parcel.index, &parcel.keys, &parcel.intents)) return std::nullopt;
-  if (!in.empty() && !read(&parcel.place, &parcel.sent_ns, &parcel.uses)) return std::nullopt;
+  if (!in.empty() && !read(&parcel.place, &parcel.may_evict, &parcel.sent_ns, &parcel.uses))
+    return std::nullopt;
   return in.empty() ? std::optional(std::move(parcel)) : std::nullopt;
 }
 

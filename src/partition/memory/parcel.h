@@ -1,9 +1,10 @@
 // Keys in memory on their way to the next leader (partition/memory/handover.h).
 //
 // Format (base/fields.h): index, keys, intents. Release 0.4.0 sends and reads only that, as the one
-// parcel of a handover. From kProtocolWithParcels on follow: place, sent_ns, uses.
+// parcel of a handover. From kProtocolWithParcels on follow: place, may_evict, sent_ns, uses.
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -33,7 +34,7 @@ struct Parcel {
     uint64_t number = 0;  // from 0 on
 
     Place Next() const { return {term, copy, number + 1}; }
-    bool operator==(const Place&) const = default;
+    auto operator<=>(const Place&) const = default;
     static auto Fields(auto& self) { return std::tie(self.term, self.copy, self.number); }
   };
 
@@ -43,6 +44,7 @@ struct Parcel {
   std::string keys;
   std::vector<std::pair<data::TxnId, data::WriteSet>> intents;  // Participant::unlogged
   Place place;
+  bool may_evict = true;  // the receiver may evict keys in memory to make room for these
   // Object::accessed for each effect that isn't a deletion, and the sender's monotonic clock.
   uint64_t sent_ns = 0;
   std::vector<uint32_t> uses;

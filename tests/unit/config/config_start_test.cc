@@ -50,7 +50,7 @@ TEST_CASE("what is there for Redis's tools is told of when it has no effect") {
   CHECK(Told(&config, "daemonize", "off").empty());
   CHECK(Told(&config, "appendonly", "no") ==
         "appendonly 'no' has no effect. Every write goes to the log; durability: os leaves out the "
-        "wait for the disk");
+        "wait for the disk, and memory-databases the log");
   CHECK(Told(&config, "databases", "32").empty());
   CHECK(Told(&config, "databases", "64") ==
         "databases '64' is taken as 32: there are at least 16, and at most 32");
