@@ -172,14 +172,25 @@ raft::NodeId Cluster::LastingSuccessor(const Side& side, engine::Partition* part
   const bool are_spread = std::ranges::any_of(
       engine_->map().partition_ids(), [&](uint32_t id) { return engine_->LeaderOf(id) != node_; });
   if (best == raft::kNoNode || !are_spread || !partition->handover().IsWanted()) return best;
-  // The others have keys in memory of their own, so they share these.
-  std::vector<raft::NodeId> heirs;
+  // The others have keys in memory of their own, so each partition goes to the one that leads the
+  // fewest. All cores deal them out in the same order.
+  std::map<raft::NodeId, size_t> led;
   for (const raft::NodeId voter : group.membership().voters) {
     const bool is_fit = best_of([voter](raft::NodeId peer) { return peer == voter; }) == voter;
-    if (is_fit && side.view->plans.MayLead(voter)) heirs.push_back(voter);
+    if (is_fit && side.view->plans.MayLead(voter)) led[voter] = 0;
   }
-  if (heirs.empty()) return best;
-  return heirs[engine_->map().Get(partition->id()).number % heirs.size()];
+  if (led.empty()) return best;
+  size_t dealt_before = 0;
+  for (const uint32_t id : engine_->map().partition_ids()) {
+    const raft::NodeId leader = engine_->LeaderOf(id);
+    if (led.contains(leader)) ++led[leader];
+    if (leader == node_ && id < partition->id()) ++dealt_before;
+  }
+  const auto least = [&led] {
+    return std::ranges::min_element(led, {}, [](const auto& one) { return one.second; });
+  };
+  for (size_t i = 0; i < dealt_before; ++i) ++least()->second;
+  return least()->first;
 }
 
 Cluster::Leaving Cluster::HandOver(engine::Core& core, int64_t copy_until_ms) {
