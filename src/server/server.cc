@@ -183,12 +183,16 @@ Status Server::Start() {
   RETURN_IF_ERROR(OpenSocketFile(config));
   TellOfDoors(config, open);
   if (site_ != nullptr) site_->Open(engine_.get());
-  TellOfHiddenKeys();
-  engine_->core(0).PostFromAnyThread([this] { WarnOfMemoryLimit(engine_->core(0)); });
-  if (engine_->identity().boot == 1) TellOfRedisFiles(config);
+  WarnOfSurroundings();
   engine_->core(0).PostFromAnyThread([this] { repairer_->AllowRestart(); });
   TellServiceManager("READY=1\nSTATUS=Serves clients");
   return Status::Ok();
+}
+
+void Server::WarnOfSurroundings() {
+  TellOfHiddenKeys();
+  if (engine_->identity().boot == 1) TellOfRedisFiles(loaded_.config);
+  engine_->core(0).PostFromAnyThread([this] { WarnOfMemoryLimit(engine_->core(0)); });
 }
 
 void Server::TellOfHiddenKeys() {

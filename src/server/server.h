@@ -84,6 +84,8 @@ class Server final : private commands::Process {
   Status OpenSocketFile(const engine::Config& config);
   // Warns of keys that no client can select.
   void TellOfHiddenKeys();
+  // That, and whatever else in the directory or the container doesn't fit the options.
+  void WarnOfSurroundings();
   // Says in the log which doors of `config` are open, and which are left out.
   static void TellOfDoors(const engine::Config& config, const std::vector<Door>& open);
   // Has a core accept on a door's socket.
