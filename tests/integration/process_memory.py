@@ -2,8 +2,10 @@
 """maxmemory bounds the process: buffers follow it, and INFO reports them."""
 
 import os
+import subprocess
+from pathlib import Path
 
-from harness import SANITIZER, Server, equal, long, main, skip, test, wait_for
+from harness import BINARY, SANITIZER, Server, equal, long, main, skip, temp_dir, test, wait_for
 from nodes import cluster
 
 MIB = 1 << 20
@@ -69,6 +71,23 @@ def a_queue_limit_that_was_set_wins():
         server = Server(cores=1, partitions=1, maxmemory="100mb", flush_interval_ms=3_600_000, **options)
         write(server, 30 * MIB, 10_000)
         equal(int(server.client().info("holdfast")["persister_pending_bytes"]) < 15 * MIB, is_written_early)
+
+
+@test
+def a_limit_of_the_container_without_maxmemory_is_warned_of():
+    if subprocess.run(["unshare", "--mount", "true"], stderr=subprocess.DEVNULL, check=False).returncode != 0:
+        skip("needs a mount namespace")
+    # Files in the place of the kernel's, of both versions, which only the server sees.
+    wrapper = temp_dir() / "limited"
+    wrapper.write_text(f"""#!/bin/sh
+exec unshare --mount sh -ec 'mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory
+echo {162 * MIB} | tee memory.max > memory/memory.limit_in_bytes; exec "$@"' sh '{Path(BINARY).resolve()}' "$@"
+""")
+    wrapper.chmod(0o755)
+    server = Server(binary=str(wrapper))
+    wait_for("it warns", lambda: "Set maxmemory to 100mb" in server.log_text())
+    server.restart(maxmemory="100mb").terminate()
+    equal(server.log_text().count("Set maxmemory"), 1)
 
 
 if __name__ == "__main__":

@@ -82,9 +82,9 @@ void Handover::Continue() {
   if (copy_->in_flight() > 0 && now_ms - copy_->heard_ms > PatienceMs(host_->config())) {
     return GiveUp("the next leader doesn't confirm them");
   }
-  // A script that others get BUSY for may never end.
   const bool is_late = now_ms >= copy_->terms.until_ms;
   const bool waits_for_script = partition_->runs().runs_alone() && IsInsideScript();
+  // A script that others get BUSY for may never end.
   const bool cant_wait = is_late || (waits_for_script && !partition_->runs().WhyBusy(0).empty());
   if (copy_->terms.is_optional && (cant_wait || copy_->copier.has_left_out())) {
     optional_from_ms_ = now_ms + kRestOfTransfersMs;
