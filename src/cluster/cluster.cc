@@ -204,12 +204,12 @@ Cluster::Leaving Cluster::HandOver(engine::Core& core, int64_t copy_until_ms) {
   for (const auto& partition : core.partitions()) {
     const raft::Group& group = partition->replica()->group();
     partition->arrived_keys().Close();
-    if (group.standing().role != raft::Role::kLeader) {
-      // It is about to lead, and then has to hand the keys on.
-      if (partition->arrived_keys().has_last_parcel())
-        leaving = std::max(leaving, Leaving::kTransfers);
+    // It is about to lead, or elected already, and can hand the keys on once it has adopted them.
+    if (partition->arrived_keys().has_last_parcel()) {
+      leaving = std::max(leaving, Leaving::kTransfers);
       continue;
     }
+    if (group.standing().role != raft::Role::kLeader) continue;
     raft::NodeId successor = LastingSuccessor(*side, partition.get());
     const uint64_t term = group.standing().term;
     const uint64_t first_term = side->handed_over.try_emplace(partition->id(), term).first->second;
