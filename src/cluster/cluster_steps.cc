@@ -175,8 +175,8 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
     step = NextStep(node_, id, engine_->map(), group.membership(), view, status_of);
   }
   if (!step.nothing()) return step;
-  // Plans still name leaders for a moment after `rebalance no`, and would undo a CLUSTER TRANSFER.
   step.is_optional = !view.plans.IsGathered(id) && view.plans.MayLead(node_);
+  // Plans still name leaders for a moment after `rebalance no`, and would undo a CLUSTER TRANSFER.
   if (!config.rebalance && step.is_optional) return step;
   step.transfer_to = PlannedLeader(node_, id, group.membership(), view, for_plans);
   if (step.nothing()) return step;

@@ -135,6 +135,21 @@ def a_queue_takes_the_room_of_the_cache_and_only_then_gets_oom():
 
 
 @test
+def cluster_stats_report_refused_writes():
+    server = Server(cores=2, partitions=2)
+    with server.client(resp=3) as c:
+
+        def stats() -> dict:
+            return c("CLUSTER", "STATS")[0]
+
+        equal((stats()[b"memory-full"], stats()[b"oom-per-second"]), (0, 0))
+        assert stats()[b"process-memory"] > stats()[b"memory"], stats()
+        c("CONFIG", "SET", "maxmemory", 1)
+        wait_for("their rate", lambda: c.pipeline([("SET", "k", "v")] * 100) and stats()[b"oom-per-second"] > 0)
+        equal(stats()[b"memory-full"], 1)
+
+
+@test
 def a_queue_takes_the_room_of_caches_that_other_nodes_lead():
     nodes = cluster(partitions=3, cores=1, rebalance="no", cache_databases=CACHE)
     spread_leaders(nodes)

@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "base/check.h"
 #include "base/log.h"
 #include "partition/memory/key_use.h"
 #include "partition/partition.h"
@@ -11,8 +12,9 @@
 namespace holdfast::engine {
 
 bool ArrivedKeys::Receive(std::string_view bytes) {
-  // The first is the probe, and the second is late.
-  if (bytes.empty() || partition_->leadership().leads()) return true;
+  const bool is_probe = bytes.empty();
+  const bool is_late = partition_->leadership().leads();
+  if (is_probe || is_late) return true;
   std::optional<Parcel> parcel = DecodeParcel(bytes);
   if (!parcel.has_value()) {
     LogDropped("their message is malformed");
@@ -98,6 +100,7 @@ Status ArrivedKeys::Unpack(const Parcel& parcel, data::Keyspace* keyspace,
 }
 
 void ArrivedKeys::Adopt() {
+  CHECK(partition_->leadership().leads());
   const std::optional<Parcel> last = std::exchange(last_, {});
   if (!last.has_value()) return DropAside();
   if (partition_->replica()->last_index() != last->index + 1) {
@@ -126,6 +129,8 @@ void ArrivedKeys::Adopt() {
 
 void ArrivedKeys::Tick(int64_t now_ms) {
   if (aside_ == nullptr && !last_.has_value()) return;
+  // Eviction would take these in the place of the leader's own keys in memory.
+  CHECK_MSG(!partition_->leadership().leads(), "a leader still has keys aside");
   if (now_ms - received_ms_ <= Handover::PatienceMs(host_->config()) * 2) return;
   last_.reset();
   DropAside();
