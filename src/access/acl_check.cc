@@ -1,6 +1,8 @@
 #include "access/acl_check.h"
 
 #include <algorithm>
+#include <optional>
+#include <span>
 #include <vector>
 
 #include "base/numbers.h"
@@ -61,19 +63,35 @@ AclVerdict CheckDatabases(const AclSelector& selector, const Request& request) {
   return {};
 }
 
-AclVerdict CheckSelector(const AclSelector& selector, const Request& request,
-                         std::vector<KeyUse>* keys, bool* keys_known) {
+// The keys of a request, found when they are first needed.
+class KeysOfRequest {
+ public:
+  explicit KeysOfRequest(const Request& request) : request_(request) {}
+
+  std::span<const KeyUse> Get() {
+    const Command& command = *request_.command;
+    if (HasOneKeyFirst(command, request_.args)) {
+      only_ = {1, KeyFlagsOf(command, command.keys, request_.args)};
+      return {&only_, 1};
+    }
+    // When keys aren't where they should be, the handler refuses the request and touches none.
+    if (!several_.has_value()) (void)FindKeyUses(command, request_.args, &several_.emplace());
+    return *several_;
+  }
+
+ private:
+  const Request& request_;
+  KeyUse only_;  // needs no allocation
+  std::optional<std::vector<KeyUse>> several_;
+};
+
+AclVerdict CheckSelector(const AclSelector& selector, const Request& request, KeysOfRequest* keys) {
   if (const AclVerdict verdict = CheckCommand(selector, request); !verdict.allowed())
     return verdict;
   const Command& command = *request.command;
   const Args args = request.args;
   if (!selector.all_keys()) {
-    if (!*keys_known) {
-      // When keys aren't where they should be, the handler refuses the request and touches none.
-      (void)FindKeyUses(command, args, keys);
-      *keys_known = true;
-    }
-    for (const KeyUse& key : *keys) {
+    for (const KeyUse& key : keys->Get()) {
       if ((key.flags & kKeyNotKey) != 0) continue;
       const auto i = static_cast<size_t>(key.position);
       const uint8_t access = AccessOf(key.flags);
@@ -92,12 +110,11 @@ AclVerdict CheckSelector(const AclSelector& selector, const Request& request,
 }
 
 bool MayReadAllKeys(const AclUser& user, const Request& request) {
-  std::vector<KeyUse> keys;
-  bool keys_known = false;
+  KeysOfRequest keys(request);
   return std::any_of(user.selectors().begin(), user.selectors().end(),
                      [&](const AclSelector& selector) {
                        return selector.AllowsEveryKey(kMayRead) &&
-                              CheckSelector(selector, request, &keys, &keys_known).allowed();
+                              CheckSelector(selector, request, &keys).allowed();
                      });
 }
 
@@ -130,10 +147,9 @@ AclVerdict CheckCommand(const AclSelector& selector, const Request& request) {
 AclVerdict CheckAcl(const AclUser& user, const Request& request) {
   // When no selector allows the request, the one that came closest gives the reason.
   AclVerdict closest{AclDenial::kDatabase, 0};
-  std::vector<KeyUse> keys;
-  bool keys_known = false;
+  KeysOfRequest keys(request);
   for (const AclSelector& selector : user.selectors()) {
-    const AclVerdict verdict = CheckSelector(selector, request, &keys, &keys_known);
+    const AclVerdict verdict = CheckSelector(selector, request, &keys);
     if (verdict.allowed()) return verdict;
     if (verdict.denial > closest.denial ||
         (verdict.denial == closest.denial && verdict.arg > closest.arg)) {

@@ -1,5 +1,6 @@
 #include "base/glob.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstring>
 #include <utility>
@@ -90,6 +91,15 @@ size_t FindPlain(std::string_view text, size_t t, std::string_view plain) {
 }  // namespace
 
 bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case) {
+  // Most patterns are a plain prefix and a star, such as those of users' rules.
+  const auto is_plain = [](char c) { return c != '*' && c != '?' && c != '[' && c != '\\'; };
+  size_t same = 0;
+  const size_t shorter = std::min(pattern.size(), text.size());
+  while (same < shorter && pattern[same] == text[same] && is_plain(pattern[same])) ++same;
+  pattern.remove_prefix(same);
+  text.remove_prefix(same);
+  if (pattern == "*") return true;
+  if (!pattern.empty() && is_plain(pattern[0]) && !ignore_case) return false;
   size_t p = 0;
   size_t t = 0;
   const size_t head = PartLength(pattern, &p);

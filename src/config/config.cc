@@ -178,10 +178,10 @@ bool Config::Evicts() const {
          (cache_databases != 0 && evicts(EvictionRank::kCache));
 }
 
-uint64_t Config::MostReplyBytes() const {
+uint64_t Config::MostReplyBytes(bool no_evict) const {
   const uint64_t hard = output_limits[static_cast<size_t>(ClientClass::kNormal)].HardBytes();
   const uint64_t all = MaxmemoryClientsBytes();
-  return all == 0 ? hard : std::min(hard, all);
+  return all == 0 || no_evict ? hard : std::min(hard, all);
 }
 
 const Option* FindOption(std::string_view name) {

@@ -304,8 +304,8 @@ struct Config {
   }
   // Whether any of these policies deletes keys.
   bool Evicts() const;
-  // No normal client can be sent a longer reply: it would be closed.
-  uint64_t MostReplyBytes() const;
+  // No normal client can be sent a longer reply: it would be closed. `no_evict`: see Caller.
+  uint64_t MostReplyBytes(bool no_evict = false) const;
 };
 
 enum class OptionType { kInteger, kMemory, kMemoryOrPercent, kBool, kEnum, kString, kSpecial };

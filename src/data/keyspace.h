@@ -29,6 +29,15 @@
 
 namespace holdfast::data {
 
+// Keyspace::Hash and HashReceipt, for callers that have no partition. All of a node's partitions
+// have its seed.
+inline HashedKey HashKey(std::string_view key, uint64_t seed) {
+  return {key, Hash64(key, seed), KeySlot(key)};
+}
+inline HashedKey HashReceiptName(std::string_view name, uint64_t seed) {
+  return {name, Hash64(name, seed), static_cast<uint16_t>(SlotIn(kReceiptsDatabase, name))};
+}
+
 class Keyspace {
  public:
   struct Options {
@@ -50,13 +59,10 @@ class Keyspace {
   };
   explicit Keyspace(Options options);
 
-  HashedKey Hash(std::string_view key) const {
-    return {key, Hash64(key, options_.hash_seed), KeySlot(key)};
-  }
+  HashedKey Hash(std::string_view key) const { return HashKey(key, options_.hash_seed); }
   // The same for the name of a receipt, or of what the partition keeps for itself.
   HashedKey HashReceipt(std::string_view name) const {
-    return {name, Hash64(name, options_.hash_seed),
-            static_cast<uint16_t>(SlotIn(kReceiptsDatabase, name))};
+    return HashReceiptName(name, options_.hash_seed);
   }
 
   // The database that a SELECT number stands for. REQUIRES: logical < kLogicalDatabases.

@@ -545,21 +545,66 @@ uint64_t BasicTable<Node>::CursorOf(const HashedKey& key) {
 template <typename Node>
 Node* BasicTable<Node>::Random(Rng* rng) const {
   if (size_ == 0) return nullptr;
-  // The slot by rank, exactly; inside the slot by a random point of the hash range.
-  uint64_t rank = rng->Below(size_);
+  Node* found = nullptr;
+  Sample(rng, {&found, 1});
+  return found;
+}
+
+// The slot by rank, exactly; inside the slot by a random point of the hash range. Neighbours would
+// be cheaper to find, but keys with one hash tag are neighbours, and often of one age.
+template <typename Node>
+void BasicTable<Node>::Sample(Rng* rng, std::span<Node*> found) const {
+  CHECK(size_ > 0 && found.size() <= kMostSampled);
+  struct Draw {
+    uint64_t rank;
+    size_t place;  // in `found`, whose order must say nothing about the slots
+  };
+  Draw draws[kMostSampled];
+  for (size_t i = 0; i < found.size(); ++i) {
+    const Draw draw{rng->Below(size_), i};
+    size_t at = i;
+    for (; at > 0 && draws[at - 1].rank > draw.rank; --at) draws[at] = draws[at - 1];
+    draws[at] = draw;
+  }
+  const SlotTable* slots[kMostSampled];
+  const Segment* segments[kMostSampled];
   size_t group = 0;
-  while (rank >= groups_[group]) rank -= groups_[group++];
-  size_t index = group * kGroup;
-  while (rank >= slots_[index].count) rank -= slots_[index++].count;
-  const SlotTable& slot = slots_[index];
-  // A segment is hit in proportion to its share of the hash range, which its share of the objects
-  // follows closely; inside it every object is as likely.
+  uint64_t before_group = 0;  // objects
+  for (size_t i = 0; i < found.size(); ++i) {
+    while (draws[i].rank - before_group >= groups_[group]) before_group += groups_[group++];
+    slots[i] = &SlotAt(group, draws[i].rank - before_group);
+    segments[i] = FindSegment(*slots[i], rng->Next());
+    __builtin_prefetch(segments[i]);
+  }
+  for (size_t i = 0; i < found.size(); ++i) {
+    Node* const object = RandomIn(*slots[i], segments[i], rng);
+    __builtin_prefetch(object);
+    found[draws[i].place] = object;
+  }
+}
+
+// Walks from the nearer end of the group.
+template <typename Node>
+auto BasicTable<Node>::SlotAt(size_t group, uint64_t rank) const -> const SlotTable& {
+  const bool is_in_front = rank < groups_[group] / 2;
+  const size_t last = std::min((group + 1) * kGroup, slots_.size()) - 1;
+  const SlotTable* slot = &slots_[is_in_front ? group * kGroup : last];
+  const ptrdiff_t step = is_in_front ? 1 : -1;
+  uint64_t passed = is_in_front ? rank : groups_[group] - 1 - rank;
+  for (; passed >= slot->count; slot += step) passed -= slot->count;
+  return *slot;
+}
+
+// A segment is hit in proportion to its share of the hash range, which its share of the objects
+// follows closely; inside it every object is as likely.
+template <typename Node>
+Node* BasicTable<Node>::RandomIn(const SlotTable& slot, const Segment* segment, Rng* rng) const {
   for (int tries = 0; tries < 1000; ++tries) {
-    const Segment* segment = FindSegment(slot, rng->Next());
     while (segment->count > 0) {
       const uint64_t word = segment->words()[rng->Below(segment->capacity)];
       if (word != 0) return WordNode<Node>(word);
     }
+    segment = FindSegment(slot, rng->Next());
   }
   // A slot full of nearly empty segments: take its first object.
   Node* found = nullptr;

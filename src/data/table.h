@@ -81,6 +81,11 @@ class BasicTable {
 
   // An object chosen at random, each with nearly the same probability; nullptr when empty.
   Node* Random(Rng* rng) const;
+  // Fills `found` with such objects, each drawn independently of the others. One walk finds them
+  // all, and their memory is fetched together. REQUIRES: the table isn't empty, and `found` has
+  // kMostSampled places at most.
+  static constexpr size_t kMostSampled = 8;
+  void Sample(Rng* rng, std::span<Node*> found) const;
 
   // Largest number of objects in one segment; for tests and statistics.
   static constexpr uint32_t kSegmentCapacity = 127;
@@ -111,6 +116,10 @@ class BasicTable {
   size_t ScanSlot(const SlotTable& slot, uint64_t* position, size_t count,
                   const std::function<void(Node*)>& visit) const;
   uint64_t HashOf(const Node* object) const;
+  // The slot of the object with this rank among those of the group.
+  const SlotTable& SlotAt(size_t group, uint64_t rank) const;
+  // A random object of a slot that has one. `segment` is the first try.
+  Node* RandomIn(const SlotTable& slot, const Segment* segment, Rng* rng) const;
 
   uint16_t first_slot_;
   uint16_t last_slot_;

@@ -13,6 +13,7 @@
 #include "dispatch/missing_commands.h"
 #include "dispatch/old_users.h"
 #include "dispatch/removed_node.h"
+#include "dispatch/run_at_once.h"
 #include "dispatch/session_context.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
@@ -324,6 +325,74 @@ bool MustMove(const Client& client, const Command& command) {
          !client.has_feeds();
 }
 
+bool HasMonitors(const Core& core) {
+  return core.engine().counters().monitors.load(std::memory_order_relaxed) > 0;
+}
+
+// Whether nothing about the client or its node can queue, hold, refuse or watch its requests, apart
+// from its user's rules and MustWaitForOthers. DispatchTo skips those steps then, and
+// DispatchSimple has none of them. So a new one has to be named here, or it never counts.
+bool IsOrdinary(const Client& client) {
+  Core& core = *client.core;
+  return !client.in_multi && client.tracking == nullptr && !client.subscribed() &&
+         client.reply_mode == ReplyMode::kOn && client.pause_ticket == 0 &&
+         client.series_bytes == 0 && client.follower_slots.empty() && !core.router().crowded() &&
+         !core.redirect_after_removal && core.engine().busy_partitions() == 0 &&
+         !core.access().doubts_users() && core.pause().until_ms == 0 && !HasMonitors(core);
+}
+
+// Ends a request that is to be dispatched again.
+Dispatched PutOff(Client* client) {
+  if (client->reply_mode == ReplyMode::kSkipThis) client->reply_mode = ReplyMode::kSkipNext;
+  return Dispatched::kTryLater;
+}
+
+Dispatched RefuseNow(Client* client, const Command& command, std::string_view error) {
+  Refuse(client, command, error);
+  AfterRequest(client, &command);
+  return Dispatched::kDone;
+}
+
+// True: the request is refused, since the client hasn't logged in, or its user may not run it.
+[[gnu::always_inline]] inline bool IsRefusedByRules(Client* client, const Command& command,
+                                                    Args args) {
+  if (client->unrestricted) return false;
+  const std::string refusal = client->core->access().WhyRefused(client, command, args);
+  if (!refusal.empty()) RefuseNow(client, command, refusal);
+  return !refusal.empty();
+}
+
+// Refuses or holds a request because of the state of its client or node. Nullopt: it goes on.
+// `queued`: MULTI would queue it.
+std::optional<Dispatched> Stop(Client* client, const Command& command, Args args,
+                               const Destination& where, bool queued) {
+  Core* const core = client->core;
+  if (client->subscribed() && client->protocol == 2 && !command.has(kRunsWhileSubscribed)) {
+    return RefuseNow(client, command, NotWhileSubscribed(command));
+  }
+  if (core->redirect_after_removal && SendAway(client, command, args)) {
+    AfterRequest(client, &command);
+    return Dispatched::kDone;
+  }
+  if (const std::string_view busy = WhyBusy(*client, command, where, queued); !busy.empty()) {
+    return RefuseNow(client, command, busy);
+  }
+  if (core->access().doubts_users() && !queued && NeedsPresentUsers(*client, command, args)) {
+    return core->access().HoldForUsers(client) ? PutOff(client)
+                                               : RefuseNow(client, command, kClusterDown);
+  }
+  if (core->pause().until_ms != 0 && core->IsPaused(*client, command, args)) {
+    core->WaitForPause(client);
+    return PutOff(client);
+  }
+  return std::nullopt;
+}
+
+void NoteTaken(Client* client, const Command& command) {
+  client->last_command = &command;
+  ++client->commands;
+}
+
 }  // namespace
 
 void AfterRequest(Client* client, const Command* command) {
@@ -351,79 +420,90 @@ Dispatched Dispatch(Client* client, Args args) {
                                : DispatchTo(client, *command, args);
 }
 
-Dispatched DispatchTo(Client* client, const Command& row, Args args) {
-  Core* core = client->core;
-  const Command* const command = &row;
-  const auto later = [client] {
-    if (client->reply_mode == ReplyMode::kSkipThis) client->reply_mode = ReplyMode::kSkipNext;
-    return Dispatched::kTryLater;
-  };
-  const auto done = [client, command] {
-    AfterRequest(client, command);
-    return Dispatched::kDone;
-  };
-  if (!ArityFits(*command, args.size())) {
-    Refuse(client, *command,
-           "ERR wrong number of arguments for '" + FullName(*command) + "' command");
-    return done();
+Dispatched DispatchTo(Client* client, const Command& command, Args args) {
+  Core* const core = client->core;
+  if (!ArityFits(command, args.size())) {
+    return RefuseNow(client, command,
+                     "ERR wrong number of arguments for '" + FullName(command) + "' command");
   }
   const SlotMap& map = core->engine().map();
-  const Destination where = command->route == Route::kSession
+  const Destination where = command.route == Route::kSession
                                 ? Destination()
-                                : FindDestination(map, core->engine().wide_scripts(), *command,
-                                                  args, &client->key_positions);
-  if (client->series_bytes != 0) NoticeEndOfSeries(client);
-  if (MustWaitForReads(*client, *command, where) || MustWaitForOthers(*client, *command, args)) {
+                                : FindDestination(map, core->engine().wide_scripts(), command, args,
+                                                  &client->key_positions);
+  const bool is_ordinary = IsOrdinary(*client);
+  if (!is_ordinary && client->series_bytes != 0) NoticeEndOfSeries(client);
+  if (MustWaitForOthers(*client, command, args) ||
+      (!is_ordinary && MustWaitForReads(*client, command, where))) {
     client->waits_for_others = true;
-    return later();
+    return PutOff(client);
   }
   client->map_epoch = map.epoch();
-  if (core->router().crowded() && MustWait(*client, *command, args, where)) {
+  if (!is_ordinary && core->router().crowded() && MustWait(*client, command, args, where)) {
     core->WaitForRoom(client);
-    return later();
+    return PutOff(client);
   }
-  if (!client->unrestricted) {
-    const std::string refusal = core->access().WhyRefused(client, *command, args);
-    if (!refusal.empty()) {
-      Refuse(client, *command, refusal);
-      return done();
-    }
+  if (IsRefusedByRules(client, command, args)) return Dispatched::kDone;
+  const bool queued = client->in_multi && !command.has(kRunsInsideMulti);
+  if (!is_ordinary) {
+    const std::optional<Dispatched> stopped = Stop(client, command, args, where, queued);
+    if (stopped.has_value()) return *stopped;
   }
-  if (client->subscribed() && client->protocol == 2 && !command->has(kRunsWhileSubscribed)) {
-    Refuse(client, *command, NotWhileSubscribed(*command));
-    return done();
-  }
-  if (core->redirect_after_removal && SendAway(client, *command, args)) return done();
-  const bool queued = client->in_multi && !command->has(kRunsInsideMulti);
-  if (const std::string_view busy = WhyBusy(*client, *command, where, queued); !busy.empty()) {
-    Refuse(client, *command, busy);
-    return done();
-  }
-  if (core->access().doubts_users() && !queued && NeedsPresentUsers(*client, *command, args)) {
-    if (core->access().HoldForUsers(client)) return later();
-    Refuse(client, *command, kClusterDown);
-    return done();
-  }
-  if (core->pause().until_ms != 0 && core->IsPaused(*client, *command, args)) {
-    core->WaitForPause(client);
-    return later();
-  }
-  if (MustMove(*client, *command) && client->MoveToFirstCore()) return later();
+  if (MustMove(*client, command) && client->MoveToFirstCore()) return PutOff(client);
   std::vector<std::string_view> named;
-  if (!queued && !NameFields(client, *command, &args, &named)) return Dispatched::kDone;
-  client->last_command = command;
-  ++client->commands;
+  if (!queued && !NameFields(client, command, &args, &named)) return Dispatched::kDone;
+  NoteTaken(client, command);
   // Queued commands are shown when EXEC runs them, and EXEC behind them.
-  const bool watched = core->engine().counters().monitors.load(std::memory_order_relaxed) > 0;
-  const bool early = ShowsItselfEarly(*command) && !queued;
-  const bool shows_itself = early || queued || (client->in_multi && command->has(kRunsQueued));
-  if (watched && early) FeedMonitors(core, client->db, client->address, *command, args);
-  queued ? Queue(client, *command, args, where) : RunNow(client, *command, args, where);
+  const bool early = ShowsItselfEarly(command) && !queued;
+  const bool shows_itself = early || queued || (client->in_multi && command.has(kRunsQueued));
+  if (early && HasMonitors(*core)) FeedMonitors(core, client->db, client->address, command, args);
+  queued ? Queue(client, command, args, where) : RunNow(client, command, args, where);
   // After the command, as in Redis: a client in MONITOR that sends RESET isn't shown it.
-  if (!shows_itself && core->engine().counters().monitors.load(std::memory_order_relaxed) > 0) {
-    FeedMonitors(core, client->db, client->address, *command, args);
+  if (!shows_itself && HasMonitors(*core)) {
+    FeedMonitors(core, client->db, client->address, command, args);
   }
-  return done();
+  AfterRequest(client, &command);
+  return Dispatched::kDone;
+}
+
+bool MayBeSimple(const Command& command) {
+  // The last two depend on a request's arguments to choose its way.
+  return command.runs_on_keys() && command.subcommands.empty() && !command.has(kPrefix) &&
+         !command.has(kAtFirstCore) && !NeedsFieldNames(command) && !RunsScript(command) &&
+         !command.has(kBlocking) && command.reads_past == nullptr;
+}
+
+Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
+  constexpr size_t kMostReplyBytes = size_t{16} << 10;
+  constexpr int64_t kLongestNs = 500'000;
+  Core* const core = client->core;
+  // What is true of the first request's wait for others is true of all: none of them is a script,
+  // and one that doesn't run at once is the last.
+  if (!IsOrdinary(*client) ||
+      MustWaitForOthers(*client, *ahead->front().simple, ahead->front().args)) {
+    return {};
+  }
+  core->tracking().BeforeRequest(client);
+  client->map_epoch = core->engine().map().epoch();
+  const size_t most_reply_bytes = client->replies.bytes() + kMostReplyBytes;
+  const int64_t until_ns = core->command_ns() + kLongestNs;
+  SimpleRun run(client, ahead);
+  Taken taken;
+  bool goes_on = true;
+  while (goes_on) {
+    const LookAhead::Parsed& request = ahead->front();
+    if (!IsRefusedByRules(client, *request.simple, request.args)) {
+      NoteTaken(client, *request.simple);
+      goes_on = run.Run(request);
+    }
+    ahead->Pop();
+    ++taken.requests;
+    taken.bytes += request.bytes;
+    goes_on = goes_on && taken.requests < most && !ahead->empty() &&
+              ahead->front().simple != nullptr && client->replies.bytes() < most_reply_bytes &&
+              core->command_ns() < until_ns;
+  }
+  return taken;
 }
 
 void ResetTransaction(Client* client) {

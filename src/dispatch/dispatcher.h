@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "dispatch/look_ahead.h"
 #include "engine/client/client.h"
 #include "engine/core.h"
 #include "request/command.h"
@@ -21,6 +22,23 @@ enum class Dispatched : uint8_t {
 
 // Takes one request. `args` is not empty.
 Dispatched Dispatch(Client* client, Args args);
+
+// ---- Simple requests, as most are: a command on one key, for which Dispatch has no step of its
+// own. Their partition is known from the key's hash.
+bool MayBeSimple(const Command& command);
+// REQUIRES: MayBeSimple.
+inline bool IsSimple(const Command& command, Args args) {
+  return ArityFits(command, args.size()) && HasOneKeyFirst(command, args);
+}
+struct Taken {
+  uint32_t requests = 0;
+  size_t bytes = 0;  // of the input
+};
+// Takes simple requests from the front of `ahead`, up to `most`, with the same effects as Dispatch
+// for each. What concerns the client and its core is asked once for all. If it takes none, the
+// first one is for Dispatch. It returns early enough for the caller's limits on time and replies.
+// REQUIRES: the first one is simple.
+Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most);
 
 // Runs what MULTI queued as one transaction: all that EXEC does after its checks. Clears the
 // client's transaction state.

@@ -536,6 +536,7 @@ void RunTransaction(Client* client, const Command& exec) {
       return StartExec(client,
                        DescribeExec(*client, transaction, id, PeerRequestType::kTransaction, once));
     case Way::kOwnSteps:
+    case Way::kTogether:
     case Way::kCopies:
     case Way::kEachPartition:
     case Way::kFollowerRead:

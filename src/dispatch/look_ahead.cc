@@ -1,28 +1,37 @@
 #include "dispatch/look_ahead.h"
 
 #include <algorithm>
-#include <array>
-#include <span>
+#include <utility>
 
+#include "base/check.h"
 #include "base/numbers.h"
+#include "dispatch/dispatcher.h"
 #include "engine/engine.h"
 #include "request/once.h"
-#include "resp/request_parser.h"
 
 namespace holdfast::engine {
 namespace {
 
-constexpr size_t kRequestsAhead = 16;
-constexpr size_t kRequestsOfQueue = 4;
 // A smaller table is in the cache anyway.
 constexpr uint64_t kManyKeys = 4096;
 
+const data::Table& KeysIn(const Partition& partition, uint32_t db) {
+  return partition.keyspace().Logical(db)->table;
+}
+
+bool HasManyKeys(const CoreState& core, uint32_t db) {
+  return std::ranges::any_of(core.partitions(), [db](const auto& partition) {
+    return KeysIn(*partition, db).size() >= kManyKeys;
+  });
+}
+
 // Has each of the core's partitions fetch those of `keys` that it owns, if its `table_of` is large.
 template <typename TableOf>
-void PrefetchOwned(const Core& core, std::span<data::HashedKey> keys, const TableOf& table_of) {
+void PrefetchOwned(const CoreState& core, std::span<data::HashedKey> keys,
+                   const TableOf& table_of) {
   for (const auto& partition : core.partitions()) {
     if (keys.empty()) return;
-    const data::Table& table = table_of(partition);
+    const data::Table& table = table_of(*partition);
     if (table.size() < kManyKeys) continue;
     const auto others = std::partition(keys.begin(), keys.end(), [&partition](const auto& key) {
       return partition->Owns(key.slot);
@@ -32,55 +41,109 @@ void PrefetchOwned(const Core& core, std::span<data::HashedKey> keys, const Tabl
   }
 }
 
-// Whether `words` begin a request with ONCE. Then `key` is the first argument of its command, and
-// `once` has the name of the receipt, if that is the only key.
-bool GuessOnce(Args words, uint32_t db, std::string_view* key, Once* once) {
-  if (words[3].empty() || !EqualsIgnoreCase(words[0], "ONCE")) return false;
+// Whether the request has ONCE in front of a command with an argument, which is taken for its key.
+bool HasOnceAndKey(Args args, OncePrefix* prefix) {
+  return args.size() >= 4 && EqualsIgnoreCase(args[0], "ONCE") && ParseOnce(args, prefix).empty() &&
+         prefix->arguments + 1 < args.size();
+}
+
+std::string_view GuessKey(Args args) {
   OncePrefix prefix;
-  if (!ParseOnce(words, &prefix).empty()) return false;
-  *key = words[prefix.arguments + 1];
-  OnceNamer namer(prefix);
-  namer.AddKey(*key, db);
-  return namer.Finish(once);
+  if (HasOnceAndKey(args, &prefix)) return args[prefix.arguments + 1];
+  return args.size() < 2 ? std::string_view() : args[1];
+}
+
+// As ==, but without a call: names are short, and keys mostly differ at their ends.
+bool IsSameName(std::string_view a, std::string_view b) {
+  return a.size() == b.size() && std::equal(a.rbegin(), a.rend(), b.rbegin());
 }
 
 }  // namespace
 
-size_t LookAhead(const Client& client, std::string_view input) {
-  const auto& partitions = client.core->partitions();
-  const auto table_of = [&client](const auto& partition) -> const data::Table& {
-    return partition->keyspace().Logical(client.db)->table;
-  };
-  const auto is_large = [&table_of](const auto& one) { return table_of(one).size() >= kManyKeys; };
-  const auto first = std::find_if(partitions.begin(), partitions.end(), is_large);
-  if (first == partitions.end()) return input.size();
-  const data::Keyspace& keyspace = (*first)->keyspace();  // all have the same seed
-
-  std::array<data::HashedKey, kRequestsAhead> keys;
-  std::array<data::HashedKey, kRequestsAhead> receipts;
-  std::array<Once, kRequestsAhead> names;  // of the receipts
-  std::array<std::string_view, 6> words;   // as far as the key in ONCE id PX ms command key
-  size_t key_count = 0;
-  size_t receipt_count = 0;
-  size_t requests = 0;
-  std::string_view rest = input;
-  for (; requests < kRequestsAhead && resp::SkipRequest(&rest, words); ++requests) {
-    std::string_view key = words[1];
-    if (Once& once = names[receipt_count]; GuessOnce(words, client.db, &key, &once)) {
-      receipts[receipt_count++] = keyspace.HashReceipt(once.Name());
-    }
-    if (key_count == 0 || keys[key_count - 1].key != key) keys[key_count++] = keyspace.Hash(key);
-    // The pipeline of a queue names one key again and again. The rest is taken to be like that.
-    if (requests + 1 == kRequestsOfQueue && key_count == 1 && receipt_count == 0) {
-      return (input.size() - rest.size()) * (kRequestsAhead / kRequestsOfQueue);
-    }
+inline void LookAhead::Examine(Parsed* request, const Parsed* previous) const {
+  const Args args = request->args;
+  const Engine& engine = client_.core->engine();
+  const Command* command = nullptr;
+  if (previous != nullptr && IsSameName(previous->args[0], args[0])) {
+    command = previous->simple;
+  } else {
+    command = engine.commands().Find(args[0]);
+    if (command != nullptr && !MayBeSimple(*command)) command = nullptr;
   }
-  PrefetchOwned(*client.core, {keys.data(), key_count}, table_of);
-  PrefetchOwned(*client.core, {receipts.data(), receipt_count},
-                [](const auto& partition) -> const data::Table& {
-                  return partition->keyspace().receipts()->table;
+  const bool is_simple = command != nullptr && IsSimple(*command, args);
+  request->simple = is_simple ? command : nullptr;
+  const std::string_view key = is_simple ? args[1] : GuessKey(args);
+  // The pipeline of a queue or a hash names one key again and again.
+  if (previous != nullptr && IsSameName(previous->key.key, key)) {
+    request->key = {key, previous->key.hash, previous->key.slot};
+  } else {
+    request->key = data::HashKey(key, engine.identity().hash_seed);
+  }
+}
+
+void LookAhead::Read(std::string_view input, const resp::ParserLimits& limits) {
+  CHECK(empty() && limits.authenticated);
+  input = input.substr(0, kMostBytes);
+  std::span<std::string_view> room(arguments_);
+  const Parsed* previous = nullptr;
+  bool has_others = false;  // than simple ones
+  size_t count = 0;
+  while (count < kMostRequests && !input.empty()) {
+    const size_t before = input.size();
+    const Args args = resp::TakePlainRequest(&input, limits, room);
+    if (args.empty()) break;
+    room = room.subspan(args.size());
+    Parsed& request = requests_[count++];
+    request.args = args;
+    request.bytes = before - input.size();
+    Examine(&request, previous);
+    previous = request.simple == nullptr ? nullptr : &request;
+    if (previous != nullptr || std::exchange(has_others, true)) continue;
+    // It may hold its client, and then the rest was read in vain.
+    if (!HasManyKeys(*client_.core, client_.db)) break;
+  }
+  next_ = 0;
+  end_ = count;
+  fetched_cores_ = 0;
+  Prefetch(*client_.core);
+  if (has_others && count > 1) PrefetchReceipts();
+}
+
+void LookAhead::Prefetch(const CoreState& core) {
+  const uint64_t bit = uint64_t{1} << core.number() % 64;
+  if (end_ - next_ < 2 || (fetched_cores_ & bit) != 0) return;
+  fetched_cores_ |= bit;
+  std::array<data::HashedKey, kMostRequests> keys;
+  size_t count = 0;
+  for (size_t i = next_; i < end_; ++i) {
+    const data::HashedKey& key = requests_[i].key;
+    if (count == 0 || keys[count - 1].hash != key.hash) keys[count++] = key;
+  }
+  PrefetchOwned(core, {keys.data(), count},
+                [this](const Partition& partition) -> const data::Table& {
+                  return KeysIn(partition, client_.db);
                 });
-  return requests == kRequestsAhead ? input.size() - rest.size() : input.size();
+}
+
+void LookAhead::PrefetchReceipts() const {
+  const CoreState& core = *client_.core;
+  std::array<data::HashedKey, kMostRequests> receipts;
+  std::array<Once, kMostRequests> names;
+  size_t count = 0;
+  for (size_t i = next_; i < end_; ++i) {
+    OncePrefix prefix;
+    if (!HasOnceAndKey(requests_[i].args, &prefix)) continue;
+    OnceNamer namer(prefix);
+    namer.AddKey(requests_[i].key.key, client_.db);
+    if (!namer.Finish(&names[count])) continue;
+    receipts[count] =
+        data::HashReceiptName(names[count].Name(), core.engine().identity().hash_seed);
+    ++count;
+  }
+  PrefetchOwned(core, {receipts.data(), count},
+                [](const Partition& partition) -> const data::Table& {
+                  return partition.keyspace().receipts()->table;
+                });
 }
 
 }  // namespace holdfast::engine

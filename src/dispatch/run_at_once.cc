@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "dispatch/gather.h"
+#include "dispatch/way_facts.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
 
@@ -36,8 +37,14 @@ class Announced final : public GateWaiter {
 };
 
 // Runs a request that may wait for keys.
-void RunBlocking(Client* client, Partition* partition, const Request& request,
-                 const Caller& caller) {
+void RunBlocking(Client* client, Way way, Partition* partition, const Request& request) {
+  Caller caller = CallerOf(*client);
+  if (way == Way::kHere) {
+    NoteRunHere(client, partition->id(), request.command->may_write());
+  } else if (std::exchange(caller.reader, 0) != 0) {
+    // It may be served when this thread has left, so its keys are noted here.
+    client->core->tracking().Remember(client, *request.command, request.args);
+  }
   const ReplyAddress reply{client->core->number(), client->id, ReserveReply(client)};
   // Most of these requests don't wait, and need no copy of their arguments.
   client->WaitForKeys({}, reply.slot);
@@ -125,12 +132,11 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
   if (result.announces) WaitForAnnouncement(client, partition, result);
 }
 
+// For a command that doesn't block. `key`: see Partition::Execute.
 [[gnu::always_inline]] inline void RunOnOwnCore(Client* client, Partition* partition,
-                                                const Request& request) {
+                                                const Request& request, const Caller& caller,
+                                                const data::HashedKey* key) {
   NoteRunHere(client, partition->id(), request.command->may_write());
-  if (request.command->has(kBlocking)) {
-    return RunBlocking(client, partition, request, CallerOf(*client));
-  }
   // A payload is made in the buffer only when nothing else is in it.
   if (client->core->large_argument.buffer != nullptr) partition->BeginEntry();
   // The client may monitor its own script, or be told of commits that the request lets go on.
@@ -138,26 +144,21 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
   std::string* const out = client->replies.Begin(partition);
   const size_t begin = out->size();
   const ExecResult result =
-      partition->Execute(request, CallerOf(*client), {}, out, /*may_leave_value=*/true);
+      partition->Execute(request, caller, {}, out, /*may_leave_value=*/true, key);
   Conclude(client, Way::kHere, partition, request, result, out, begin);
 }
 
-void RunOnLockedCore(Client* client, Partition* partition, const Request& request) {
-  Core* const home = client->core;
-  Caller caller = CallerOf(*client);
-  if (request.command->has(kBlocking)) {
-    // It may be served when this thread has left, so its keys are noted here.
-    if (caller.reader != 0) home->tracking().Remember(client, *request.command, request.args);
-    caller.reader = 0;
-    return RunBlocking(client, partition, request, caller);
-  }
+// The same under the lock of another core.
+void RunOnLockedCore(Client* client, Partition* partition, const Request& request,
+                     const Caller& caller, const data::HashedKey* key) {
   const CoreState& there = *partition->host()->core();
   const PubSub::AfterReply after_reply(client);  // a script may come to this core's partitions
   std::string* const out = client->replies.Begin(nullptr);
   const size_t begin = out->size();
   const int64_t before_ns = there.command_ns();
-  const ExecResult result = partition->Execute(request, caller, {}, out, /*may_leave_value=*/true);
-  home->NoteRunElsewhere(there.command_ns() - before_ns);
+  const ExecResult result =
+      partition->Execute(request, caller, {}, out, /*may_leave_value=*/true, key);
+  client->core->NoteRunElsewhere(there.command_ns() - before_ns);
   Conclude(client, Way::kLockedCore, partition, request, result, out, begin);
 }
 
@@ -172,27 +173,36 @@ CoreState* LockCoreFor(Core* home, uint32_t id, std::span<const Request> request
   return std::ranges::any_of(requests, may_write) && there->Overloaded() ? nullptr : there;
 }
 
+[[gnu::always_inline]] inline Partition* EnterAt(const Client& client, bool is_here, uint32_t id,
+                                                 std::span<const Request> requests,
+                                                 bool passes_script) {
+  Core* const home = client.core;
+  const CoreState* const owner = is_here ? home : LockCoreFor(home, id, requests);
+  if (owner == nullptr) return nullptr;
+  Partition* const partition = owner->FindPartition(id);
+  if (requests.size() == 1 && partition->IsClearFor(requests[0])) return partition;
+  const Origin origin{{home->number(), client.id, 0}, {}};
+  return partition->Admit(origin, requests, passes_script).runs() ? partition : nullptr;
+}
+
 }  // namespace
 
 Partition* EnterPartition(const Client& client, Way way, uint32_t id,
                           std::span<const Request> requests, bool passes_script) {
   CHECK(way == Way::kHere || way == Way::kLockedCore);
-  Core* const home = client.core;
-  const CoreState* const owner = way == Way::kHere ? home : LockCoreFor(home, id, requests);
-  if (owner == nullptr) return nullptr;
-  Partition* const partition = owner->FindPartition(id);
-  const Origin origin{{home->number(), client.id, 0}, {}};
-  return partition->Admit(origin, requests, passes_script).runs() ? partition : nullptr;
+  return EnterAt(client, way == Way::kHere, id, requests, passes_script);
 }
 
 bool RunAtOnce(Client* client, Way way, uint32_t id, const Request& request) {
   Partition* const partition =
       EnterPartition(*client, way, id, {&request, 1}, request.command->has(kAllowBusy));
   if (partition == nullptr) return false;
-  if (way == Way::kHere) {
-    RunOnOwnCore(client, partition, request);
+  if (request.command->has(kBlocking)) {
+    RunBlocking(client, way, partition, request);
+  } else if (way == Way::kHere) {
+    RunOnOwnCore(client, partition, request, CallerOf(*client), /*key=*/nullptr);
   } else {
-    RunOnLockedCore(client, partition, request);
+    RunOnLockedCore(client, partition, request, CallerOf(*client), /*key=*/nullptr);
   }
   return true;
 }
@@ -210,6 +220,46 @@ void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult&
   } else {
     core->Post(core->number(), [waiter = std::move(waiter)] { waiter->OnGateOpen(); });
   }
+}
+
+// ---- Together
+
+bool SimpleRun::Choose(const Command& command, uint32_t id) {
+  const Destination where = Destination::Of(id);
+  RequestFacts facts = RequestFactsOf(*client_, where);
+  facts.command = &command;
+  facts.is_simple = true;
+  facts.needs_own_thread = NeedsOwnThread(*client_, command);
+  const NodeFacts node = NodeFactsOf(*client_->core, id, where);
+  command_ = &command;
+  id_ = id;
+  is_here_ = node.is_on_this_core;
+  return ChooseWay(facts, node) == Way::kTogether;
+}
+
+bool SimpleRun::Run(const LookAhead::Parsed& parsed) {
+  Core* const core = client_->core;
+  const Request request{parsed.simple, parsed.args, client_->db};
+  const uint32_t id = core->engine().map().OfSlot(parsed.key.slot).id;
+  const bool is_together =
+      (request.command == command_ && id == id_) || Choose(*request.command, id);
+  Partition* const partition =
+      is_together ? EnterAt(*client_, is_here_, id, {&request, 1}, request.command->has(kAllowBusy))
+                  : nullptr;
+  if (partition == nullptr) {
+    const std::optional<Way> failed = is_together ? std::optional(Way::kTogether) : std::nullopt;
+    RunCommand(client_, *request.command, request.args, Destination::Of(id), failed);
+    return false;
+  }
+  if (!caller_.has_value()) caller_ = CallerOf(*client_);
+  ++core->stats()->simple_requests;
+  if (is_here_) {
+    RunOnOwnCore(client_, partition, request, *caller_, &parsed.key);
+  } else {
+    ahead_->Prefetch(*partition->host()->core());
+    RunOnLockedCore(client_, partition, request, *caller_, &parsed.key);
+  }
+  return !client_->is_held() && !client_->closing;
 }
 
 }  // namespace holdfast::engine

@@ -10,8 +10,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 
+#include "dispatch/look_ahead.h"
 #include "dispatch/way.h"
 #include "engine/client/client.h"
 #include "partition/partition.h"
@@ -30,5 +32,29 @@ Partition* EnterPartition(const Client& client, Way way, uint32_t id,
 // If the request has published something (ExecContext::WhenCommitted), the client's next request
 // waits until that is out, so that what it publishes itself comes later.
 void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result);
+
+// Way::kTogether, for consecutive requests that DispatchSimple has let through. They run as those
+// above do, but share their Caller, and the choice of the way while command and partition stay the
+// same. Nothing else of the client may be dispatched while this lives.
+class SimpleRun {
+ public:
+  SimpleRun(Client* client, LookAhead* ahead) : client_(client), ahead_(ahead) {}
+
+  // Runs the first request of the look-ahead, on the way that ChooseWay names. False: the run has
+  // to end, since the request hasn't run at once, or holds or closes its client.
+  [[nodiscard]] bool Run(const LookAhead::Parsed& parsed);
+
+ private:
+  // Sets the last three members. False: ChooseWay names another way.
+  bool Choose(const Command& command, uint32_t id);
+
+  Client* const client_;
+  LookAhead* const ahead_;
+  std::optional<Caller> caller_;  // from the first request that runs at once
+  // What the way was chosen for, and whether that partition is on the client's core.
+  const Command* command_ = nullptr;
+  uint32_t id_ = 0;
+  bool is_here_ = false;
+};
 
 }  // namespace holdfast::engine

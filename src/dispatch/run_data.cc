@@ -28,6 +28,7 @@ void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t 
   request.db = client->db;
   request.caller.protocol = client->protocol;
   request.caller.no_touch = client->no_touch;
+  request.caller.no_evict = client->no_evict;
   const bool confirm = core->config().reads != Reads::kLocal;
   core->AtPartition(number, [number, confirm, request = std::move(request)](Core& there) mutable {
     there.FindPartition(number)->reads().ReadAsFollower(std::move(request), confirm);
@@ -101,6 +102,8 @@ struct Target {
     case Way::kRefused:
       Reject(client, &command, kCrossSlot);
       return true;
+    case Way::kTogether:
+      break;  // see SimpleRun
     case Way::kHere:
     case Way::kLockedCore:
       return RunAtOnce(client, way, target.partition, {&command, args, client->db});
@@ -111,7 +114,7 @@ struct Target {
       RouteCommand(client, command, args, target.partition, target.facts.needs_stream_ends);
       return true;
   }
-  return false;
+  CHECK_MSG(false, "a request can't take its way");
 }
 
 // Each way that fails is followed by a later one, and the last one can't fail.

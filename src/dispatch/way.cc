@@ -63,7 +63,7 @@ Way WayOnOne(const RequestFacts& request, const NodeFacts& node) {
 
 Way ChooseWay(const RequestFacts& request, const NodeFacts& node, std::optional<Way> failed) {
   const auto is_open = [failed](Way way) { return !failed.has_value() || way > *failed; };
-  if (!is_open(Way::kHere)) return Way::kRouted;
+  if (!is_open(Way::kTogether)) return Way::kRouted;
   if (request.needs_no_partition) return Way::kSession;
   const bool has_own_steps = request.command != nullptr && request.command->send != nullptr;
   if (has_own_steps && !request.is_pinned && is_open(Way::kOwnSteps)) return Way::kOwnSteps;
@@ -73,7 +73,9 @@ Way ChooseWay(const RequestFacts& request, const NodeFacts& node, std::optional<
     const std::optional<Way> way = WayOnSeveral(request, node, is_open(Way::kCopies));
     if (way.has_value()) return *way;
   }
-  return WayOnOne(request, node);
+  const Way way = WayOnOne(request, node);
+  const bool is_at_once = way == Way::kHere || way == Way::kLockedCore;
+  return is_at_once && request.is_simple ? Way::kTogether : way;
 }
 
 }  // namespace holdfast::engine

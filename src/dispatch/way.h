@@ -23,6 +23,7 @@ enum class Way : uint8_t {
   kRefused,         // with CROSSSLOT, since it can't be split and older nodes can't run it whole
 
   // ---- On one partition.
+  kTogether,      // * as one of the next two, sharing their work with the rest of its pipeline
   kHere,          // * at once, on this core
   kLockedCore,    // * at once, under the core lock of another core of this node
   kFollowerRead,  // a read of this node's copy, which it doesn't lead
@@ -39,6 +40,7 @@ struct RequestFacts {
   size_t key_partitions = 0;  // the number of Destination::of_keys
   bool any_key = false;       // see Destination
   bool has_once = false;
+  bool is_simple = false;          // it comes by DispatchSimple
   bool needs_stream_ends = false;  // it has to ask for the ids of `$` first (stream_ends.h)
   bool needs_own_thread = false;   // only the thread of the partition's core may run it
 

@@ -216,10 +216,11 @@ class Core final : private CoreLoop,
   // Wakes another core's thread at the end of this turn, since a core lock has left work there.
   void WakeLater(uint32_t core);
   // Called between two requests: yields to threads that wait for this core, or for a core that it
-  // has locked.
-  void YieldToCoreLocks() {
-    if (core_lock_.has_value() && ++requests_under_lock_ >= kRequestsPerCoreLock) {
-      ReleaseContendedCoreLock();
+  // has locked. `requests`: how many have run since the last call.
+  void YieldToCoreLocks(uint32_t requests = 1) {
+    if (core_lock_.has_value()) {
+      requests_under_lock_ += requests;
+      if (requests_under_lock_ >= kRequestsPerCoreLock) ReleaseContendedCoreLock();
     }
     if (!core_lock_.has_value()) loop_.YieldToCoreLocks();
   }

@@ -288,11 +288,15 @@ void ExecContext::UseValue(Key* key) {
 }
 
 data::HashedKey ExecContext::Hash(std::string_view name) {
+  const auto is_same = [name](const data::HashedKey& known) {
+    return known.key.data() == name.data() && known.key.size() == name.size();
+  };
+  if (first_key_ != nullptr && is_same(*first_key_)) return *first_key_;
   // They are looked up in the same order, and some requests do it twice.
   if (!ahead_.empty()) {
     if (next_ahead_ == ahead_.size()) next_ahead_ = 0;
     const data::HashedKey& next = ahead_[next_ahead_];
-    if (next.key.data() == name.data() && next.key.size() == name.size()) {
+    if (is_same(next)) {
       ++next_ahead_;
       return next;
     }
@@ -342,7 +346,7 @@ uint64_t ExecContext::most_changes() const {
 
 uint64_t ExecContext::most_reply_bytes() const {
   if (script() != nullptr || caller.from_source) return kMaxRepeatedBytes;
-  return std::min(kMaxRepeatedBytes, config().MostReplyBytes() + kFreeOutputBytes);
+  return std::min(kMaxRepeatedBytes, config().MostReplyBytes(caller.no_evict) + kFreeOutputBytes);
 }
 
 void ExecContext::CheckChanges(const data::ElementChanges& changes) const {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "data/table.h"
 #include "partition/open_batch.h"
 
 namespace holdfast::engine {
@@ -38,7 +39,8 @@ struct Outcome {
   bool may_write = false;
   // Not empty: the request ends with this error, and what it has changed is taken back.
   std::string_view failure;
-  LocalTxn* local_txn = nullptr;                      // the request has more partitions than one
+  const data::HashedKey* first_key = nullptr;  // until its one command runs: see Partition::Execute
+  LocalTxn* local_txn = nullptr;               // the request has more partitions than one
   std::vector<absl::AnyInvocable<void()>> committed;  // ExecContext::WhenCommitted
 };
 

@@ -158,6 +158,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   ExecContext context(this, request, caller, &writer, begin_ns);
   context.may_postpone_ = outcome->may_postpone;
   context.may_leave_value_ = outcome->may_leave_value;
+  context.first_key_ = std::exchange(outcome->first_key, nullptr);
   context.runs_again_ = std::exchange(outcome->runs_again, false);
   context.local_txn_ = outcome->local_txn;
   context.RunHandler();
@@ -297,15 +298,9 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
   return result;
 }
 
-ExecResult Partition::Execute(const Request& request, const Caller& caller,
-                              const ReplyAddress& address, std::string* out, bool may_leave_value) {
-  if (caller.once != nullptr) return receipts_.ExecuteOnce(request, caller, address, out);
-  return ExecuteNow(request, caller, address, out, may_leave_value);
-}
-
 ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
                                  const ReplyAddress& address, std::string* out,
-                                 bool may_leave_value) {
+                                 bool may_leave_value, const data::HashedKey* first_key) {
   const std::string_view refusal = WhyRefused({&request, 1}, caller);
   if (!refusal.empty()) {
     resp::Writer(out, caller.protocol).Error(refusal);
@@ -324,6 +319,7 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
   Outcome outcome;
   outcome.may_postpone = true;
   outcome.may_leave_value = may_leave_value;
+  outcome.first_key = first_key;
   const size_t begin = out->size();
   NoteBegin();
   Run(request, caller, address, out, &outcome);

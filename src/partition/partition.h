@@ -167,6 +167,15 @@ class Partition : public replica::StateMachine {
   // (kAllowBusy). `watched`: the keys of WATCH or EXEC, which count as read.
   Admission Admit(const Origin& origin, std::span<const Request> requests, bool passes_script,
                   std::span<const WatchedKey> watched = {}) const;
+  // Whether nothing is there that the request could wait for, so that Admit needn't look closer.
+  // A new reason to wait has to be named here, or it never counts.
+  bool IsClearFor(const Request& request) const {
+    const Command& command = *request.command;
+    return queue_.empty() && runs_.idle() && ready() && !has_latches() && !keyspace_->has_cold() &&
+           !keyspace_->has_indexes() && keyspace_->Logical(request.db)->element_expiries.empty() &&
+           command.values != ValueUse::kOfFirstKey &&
+           !(command.may_write() && host_->StoreIsBehind());
+  }
   // Runs the request's task when what it waits for is there, or when the partition doesn't lead any
   // more. The task has to ask Admit again. REQUIRES: admission.waits().
   void Hold(Admission admission, HeldRequest request);
@@ -175,9 +184,14 @@ class Partition : public replica::StateMachine {
   // Runs one command now. When the result is blocked, nothing was appended and the reply goes to
   // `address` later; when it is suspended, to LongRuns::WhenOver.
   // `may_leave_value`: the reply may end in `out` with the head of a bulk string. Then the caller
-  // puts TakeLeftValue(), and a line end, behind it.
+  // puts TakeLeftValue(), and a line end, behind it. `first_key`: args[1] with its hash, if that is
+  // known.
   ExecResult Execute(const Request& request, const Caller& caller, const ReplyAddress& address,
-                     std::string* out, bool may_leave_value = false);
+                     std::string* out, bool may_leave_value = false,
+                     const data::HashedKey* first_key = nullptr) {
+    if (caller.once != nullptr) return receipts_.ExecuteOnce(request, caller, address, out);
+    return ExecuteNow(request, caller, address, out, may_leave_value, first_key);
+  }
   // REQUIRES: the last result of Execute says that there is one.
   SharedBytes TakeLeftValue() { return std::exchange(left_value_, nullptr); }
   // The next request's effects are in an entry of their own, unless those of others follow.
@@ -359,7 +373,8 @@ class Partition : public replica::StateMachine {
   // ---- partition.cc
   // Execute, for a request that has to run.
   ExecResult ExecuteNow(const Request& request, const Caller& caller, const ReplyAddress& address,
-                        std::string* out, bool may_leave_value);
+                        std::string* out, bool may_leave_value,
+                        const data::HashedKey* first_key = nullptr);
   // Why a command with these flags can't be taken now; empty when it can. `requests`, if they are
   // known, may show that it needs no disk.
   std::string_view WhyRefused(uint32_t flags, std::span<const Request> requests = {});

@@ -106,6 +106,7 @@ void CoreStats::Merge(const CoreStats& other) {
   throttled += other.throttled;
   effects += other.effects;
   effects_at_save += other.effects_at_save;
+  simple_requests += other.simple_requests;
   requests_without_log += other.requests_without_log;
   reads += other.reads;
   writes += other.writes;

@@ -98,6 +98,7 @@ struct CoreStats {
   uint64_t values_loaded = 0;         // back from the store
   uint64_t effects = 0;               // modifications since the start
   uint64_t effects_at_save = 0;       // of these, how many the last SAVE or BGSAVE has covered
+  uint64_t simple_requests = 0;       // see Way::kTogether
   uint64_t requests_without_log = 0;  // reads, and others that have added nothing to it
   uint64_t reads = 0;                 // read system calls
   uint64_t writes = 0;                // write system calls

@@ -67,13 +67,6 @@ size_t BehindStreams(const Command& command, Args args) {
   return 0;
 }
 
-// What a request does to the keys of a specification, which may depend on its options.
-uint32_t SettledFlags(const Command& command, Args args, uint32_t flags) {
-  if ((flags & kKeyVariable) == 0) return flags;
-  CHECK(command.key_flags != nullptr);
-  return command.key_flags(args);
-}
-
 bool AppendKeys(const Command& command, const KeySpec& spec, Args args,
                 std::vector<int>* positions) {
   const int argc = static_cast<int>(args.size());
@@ -170,13 +163,19 @@ bool FindKeys(const Command& command, Args args, std::vector<int>* positions) {
   return append(command.keys) && append(command.more_keys) && append(command.last_keys);
 }
 
+uint32_t KeyFlagsOf(const Command& command, const KeySpec& spec, Args args) {
+  if ((spec.flags & kKeyVariable) == 0) return spec.flags;
+  CHECK(command.key_flags != nullptr);
+  return command.key_flags(args);
+}
+
 bool FindKeyUses(const Command& command, Args args, std::vector<KeyUse>* keys) {
   std::vector<int> positions;
   for (const KeySpec* spec : {&command.keys, &command.more_keys, &command.last_keys}) {
     if (spec->kind == KeySpec::Kind::kNone) continue;
     positions.clear();
     const bool fits = AppendKeys(command, *spec, args, &positions);
-    const uint32_t flags = SettledFlags(command, args, spec->flags);
+    const uint32_t flags = KeyFlagsOf(command, *spec, args);
     for (const int position : positions) keys->push_back({position, flags});
     if (!fits) return false;
   }

@@ -366,13 +366,33 @@ inline size_t CursorAt(const Command& command) { return command.parent.empty() ?
 // specification (e.g. a numkeys that is not a number or too large); then nothing may be executed.
 [[nodiscard]] bool FindKeys(const Command& command, Args args, std::vector<int>* positions);
 
-// The same, with what the request does to each key: KeyFlag bits. Where that depends on options,
-// those of this request count.
+// Whether FindKeys finds args[1] and no other key, and the request uses no key that it doesn't
+// name. False may also mean that only FindKeys can tell.
+inline bool HasOneKeyFirst(const Command& command, Args args) {
+  using Kind = KeySpec::Kind;
+  const KeySpec& keys = command.keys;
+  if (keys.kind != Kind::kRange || keys.first != 1 || args.size() < 2) return false;
+  if (keys.last != 1 && (keys.last != -1 || std::ssize(args) != 1 + keys.step)) return false;
+  if (command.names_prefix() || command.reads_other_keys || command.needs_every_partition)
+    return false;
+  if (command.last_keys.kind != Kind::kNone) return false;
+  const KeySpec& more = command.more_keys;
+  if (more.kind != Kind::kKeyword) return more.kind == Kind::kNone;
+  for (auto i = static_cast<size_t>(more.first); i < args.size(); ++i) {
+    if (args[i].size() == more.keyword.size()) return false;
+  }
+  return true;
+}
+
+// The same as FindKeys, with what the request does to each key: KeyFlag bits. Where that depends on
+// options, those of this request count.
 struct KeyUse {
   int position = 0;
   uint32_t flags = 0;
 };
 [[nodiscard]] bool FindKeyUses(const Command& command, Args args, std::vector<KeyUse>* keys);
+// The KeyFlag bits of the keys of one of the command's specifications.
+uint32_t KeyFlagsOf(const Command& command, const KeySpec& spec, Args args);
 
 // Whether the request concerns keys that it doesn't name, which may be anywhere: SORT … BY
 // weight_*, SESSION CLOSE, RANGE of a prefix without a hash tag.

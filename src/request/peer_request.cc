@@ -35,6 +35,10 @@ constexpr uint8_t kHasWaited = 128;
 constexpr uint8_t kHasOnceLimit = 64;
 constexpr uint8_t kAllowedAll = 32;
 constexpr uint8_t kHasTerm = 16;
+// Below the number of unanswered attempts.
+constexpr uint64_t kAsksNotes = 1;
+constexpr uint64_t kNoEvict = 2;
+constexpr int kOriginFlagBits = 2;
 // Flags of a reply.
 constexpr uint8_t kExecuted = 1;
 constexpr uint8_t kRefused = 2;
@@ -65,7 +69,8 @@ char* PutVersionAndSender(char* at, const PeerRequest& request) {
   if (request.origin == 0) return at;
   std::memcpy(at, &request.origin, sizeof request.origin);
   at += sizeof request.origin;
-  at = PutVarint(at, request.unanswered * 2u + (request.asks_notes ? 1 : 0));
+  const uint64_t flags = (request.asks_notes ? kAsksNotes : 0) | (request.no_evict ? kNoEvict : 0);
+  at = PutVarint(at, uint64_t{request.unanswered} << kOriginFlagBits | flags);
   return request.unanswered > 0 ? PutVarint(at, request.to_earlier) : at;
 }
 
@@ -94,13 +99,15 @@ void AppendHead(std::string* out, const PeerRequest& request) {
 }
 
 bool ReadOrigin(ByteReader* reader, PeerRequest* request) {
-  uint64_t unanswered_and_asks;
+  uint64_t unanswered_and_flags;
   if (!reader->ReadFixed64(&request->origin) || request->origin == 0 ||
-      !reader->ReadVarint(&unanswered_and_asks) || unanswered_and_asks / 2 > UINT16_MAX) {
+      !reader->ReadVarint(&unanswered_and_flags) ||
+      unanswered_and_flags >> kOriginFlagBits > UINT16_MAX) {
     return false;
   }
-  request->asks_notes = unanswered_and_asks % 2 == 1;
-  request->unanswered = static_cast<uint16_t>(unanswered_and_asks / 2);
+  request->asks_notes = (unanswered_and_flags & kAsksNotes) != 0;
+  request->no_evict = (unanswered_and_flags & kNoEvict) != 0;
+  request->unanswered = static_cast<uint16_t>(unanswered_and_flags >> kOriginFlagBits);
   request->to_earlier = 0;
   if (request->unanswered == 0) return true;
   uint64_t to_earlier;
@@ -304,6 +311,8 @@ Caller PeerRequest::MakeCaller() const {
   Caller caller;
   caller.protocol = protocol;
   caller.no_touch = no_touch;
+  // Before the cluster has named attempts, another node doesn't tell.
+  caller.no_evict = no_evict || (sender != nullptr && origin == 0);
   caller.unconfirmed = is_confirmed;
   caller.waited_ms = waited_ms;
   caller.has_waited = has_waited;
@@ -327,6 +336,7 @@ void PeerRequest::SetCaller(const Caller& caller) {
   CHECK(acl_user.empty() && address.empty() && name.empty());
   protocol = caller.protocol;
   no_touch = caller.no_touch;
+  no_evict = caller.no_evict;
   waited_ms = caller.waited_ms;
   has_waited = caller.has_waited;
   functions_revision = caller.functions_revision;

@@ -33,21 +33,52 @@ int HexDigit(char c) {
   return -1;
 }
 
-// Reads the header of almost every request: one to nine digits at input[at] without a leading
-// zero, '\r', and one byte more. Anything else is left to the slow way. Sets `*next` behind it.
-inline bool ReadShortLength(std::string_view input, size_t at, int64_t* value, size_t* next) {
-  const size_t limit = std::min(input.size(), at + 10);
-  size_t i = at;
-  int64_t number = 0;
-  for (; i < limit; ++i) {
-    const auto digit = static_cast<unsigned>(static_cast<unsigned char>(input[i])) - '0';
-    if (digit > 9) break;
-    number = number * 10 + static_cast<int64_t>(digit);
+// Reads the header of almost every request or argument: `type`, one to nine digits without a
+// leading zero, '\r', and one byte more. Returns its end. Null: anything else is there, which is
+// left to the slow way.
+[[gnu::always_inline]] inline const char* ReadShortHeader(char type, const char* at,
+                                                          const char* end, size_t* value) {
+  constexpr ptrdiff_t kShortest = 4;
+  constexpr ptrdiff_t kLongest = 12;
+  const auto digit_of = [](char c) { return size_t{static_cast<unsigned char>(c)} - '0'; };
+  if (end - at < kShortest || at[0] != type) return nullptr;
+  size_t number = digit_of(at[1]);
+  if (number > 9) return nullptr;
+  const char* next = at + 2;
+  if (*next != '\r') {
+    if (number == 0) return nullptr;
+    const char* const last_end = at + std::min(end - at, kLongest) - 2;  // of the digits
+    do {
+      const size_t digit = digit_of(*next);
+      if (digit > 9 || next == last_end) return nullptr;
+      number = number * 10 + digit;
+      ++next;
+    } while (*next != '\r');
   }
-  if (i == at || i - at > 9 || i + 1 >= input.size() || input[i] != '\r') return false;
-  if (input[at] == '0' && i - at > 1) return false;
   *value = number;
-  *next = i + 2;
+  return next + 2;
+}
+
+// The same for a whole argument of at most `most_bytes`.
+[[gnu::always_inline]] inline const char* ReadPlainBulk(const char* at, const char* end,
+                                                        size_t most_bytes, std::string_view* bulk) {
+  size_t bytes = 0;
+  at = ReadShortHeader('$', at, end, &bytes);
+  if (at == nullptr || bytes > most_bytes || static_cast<size_t>(end - at) < bytes + 2)
+    return nullptr;
+  *bulk = {at, bytes};
+  return at + bytes + 2;
+}
+
+// ReadShortHeader at input[at]. Sets `*next` behind the header.
+inline bool ReadShortLength(char type, std::string_view input, size_t at, int64_t* value,
+                            size_t* next) {
+  size_t number = 0;
+  const char* const behind =
+      ReadShortHeader(type, input.data() + at, input.data() + input.size(), &number);
+  if (behind == nullptr) return false;
+  *value = static_cast<int64_t>(number);
+  *next = static_cast<size_t>(behind - input.data());
   return true;
 }
 
@@ -250,7 +281,7 @@ ParseOutcome RequestParser::ParseCount(std::string_view input, const ParserLimit
   int64_t count = 0;
   size_t next = 0;
   bool valid = true;
-  if (!ReadShortLength(input, 1, &count, &next)) {
+  if (!ReadShortLength('*', input, 0, &count, &next)) {
     std::string_view header;
     switch (ReadHeader(input, limits.max_inline_bytes, &header)) {
       case Line::kPartial:
@@ -285,18 +316,16 @@ void RequestParser::TakePlainBulks(std::string_view input, const ParserLimits& l
   const uint64_t most_bytes =
       limits.authenticated ? limits.max_bulk_bytes
                            : std::min<uint64_t>(limits.max_bulk_bytes, kUnauthenticatedBulkBytes);
-  size_t at = pos_;
+  const char* at = input.data() + pos_;
+  const char* const end = input.data() + input.size();
   size_t missing = args_missing_;
-  for (; missing > 0 && at < input.size() && input[at] == '$'; --missing) {
-    int64_t length = 0;
-    size_t begin = 0;
-    if (!ReadShortLength(input, at + 1, &length, &begin)) break;
-    const auto bytes = static_cast<size_t>(length);
-    if (bytes > most_bytes || input.size() - begin < bytes + 2) break;
-    args_.emplace_back(input.data() + begin, bytes);
-    at = begin + bytes + 2;
+  for (std::string_view bulk; missing > 0; --missing) {
+    const char* const next = ReadPlainBulk(at, end, most_bytes, &bulk);
+    if (next == nullptr) break;
+    args_.push_back(bulk);
+    at = next;
   }
-  pos_ = at;
+  pos_ = static_cast<size_t>(at - input.data());
   args_missing_ = missing;
 }
 
@@ -307,7 +336,7 @@ ParseOutcome RequestParser::ParseBulks(std::string_view input, const ParserLimit
       int64_t length = 0;
       size_t next = 0;
       if (pos_ == input.size()) return Incomplete(input, 1);
-      if (input[pos_] != '$' || !ReadShortLength(input, pos_ + 1, &length, &next)) {
+      if (!ReadShortLength('$', input, pos_, &length, &next)) {
         std::string_view header;
         switch (ReadHeader(input, limits.max_inline_bytes, &header)) {
           case Line::kPartial:
@@ -358,32 +387,20 @@ void RequestParser::ReleaseMemory() {
   std::string().swap(unquoted_);
 }
 
-bool SkipRequest(std::string_view* input, std::span<std::string_view> first) {
-  constexpr size_t kMostStrings = 16;
-  const size_t size = input->size();
-  const char* const bytes = input->data();
-  size_t at = 0;
-  // The number of a header; more than `size` when there is none.
-  const auto take_header = [&](char sign) -> size_t {
-    if (at >= size || bytes[at] != sign) return SIZE_MAX;
-    size_t number = 0;
-    while (++at < size && bytes[at] >= '0' && bytes[at] <= '9' && number <= size) {
-      number = number * 10 + static_cast<size_t>(bytes[at] - '0');
-    }
-    at += 2;
-    return number;
-  };
-  const size_t strings = take_header('*');
-  if (strings > kMostStrings || at > size) return false;
-  for (size_t i = 0; i < strings; ++i) {
-    const size_t length = take_header('$');
-    if (length > size || at + length + 2 > size) return false;
-    if (i < first.size()) first[i] = {bytes + at, length};
-    at += length + 2;
+std::span<const std::string_view> TakePlainRequest(std::string_view* input,
+                                                   const ParserLimits& limits,
+                                                   std::span<std::string_view> room) {
+  const char* const end = input->data() + input->size();
+  size_t count = 0;
+  const char* at = ReadShortHeader('*', input->data(), end, &count);
+  if (at == nullptr || count == 0 || count > room.size() || count > limits.max_args) return {};
+  const size_t most_bytes = limits.max_bulk_bytes;
+  for (std::string_view& arg : room.first(count)) {
+    at = ReadPlainBulk(at, end, most_bytes, &arg);
+    if (at == nullptr) return {};
   }
-  for (size_t i = strings; i < first.size(); ++i) first[i] = {};
-  input->remove_prefix(at);
-  return true;
+  *input = {at, end};
+  return room.first(count);
 }
 
 }  // namespace holdfast::resp

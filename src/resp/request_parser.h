@@ -124,9 +124,12 @@ class RequestParser {
   std::string error_;
 };
 
-// A quick look that judges nothing: takes a whole array of a few bulk strings off the front of
-// `*input`, and fills `first` with its first ones, then with empty ones. False: something else is
-// there.
-bool SkipRequest(std::string_view* input, std::span<std::string_view> first);
+// Parses a request that is whole, plainly right and has at most as many arguments as `room` has
+// places, as nearly all are. Returns the arguments, and takes the request off `*input`. For a
+// client that has authenticated, they are those of RequestParser. Empty: something else is there,
+// for RequestParser to judge.
+std::span<const std::string_view> TakePlainRequest(std::string_view* input,
+                                                   const ParserLimits& limits,
+                                                   std::span<std::string_view> room);
 
 }  // namespace holdfast::resp

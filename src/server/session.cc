@@ -263,48 +263,23 @@ size_t Session::Process(std::string_view input) {
   processing_ = true;
   resp::ParserLimits limits;
   limits.max_bulk_bytes = core->config().max_bulk_bytes;
+  engine::LookAhead ahead(*this);
   size_t used = 0;
-  size_t seen_ahead = 1;  // a request that comes alone has nothing to gain
   checked_bytes_ = 0;
   const int64_t began_ns = core->command_ns();
+  engine::Taken taken{.requests = 1};
   while (MayProcess() && used < input.size()) {
-    core->YieldToCoreLocks();
-    if (used >= seen_ahead) seen_ahead = used + engine::LookAhead(*this, input.substr(used));
+    core->YieldToCoreLocks(taken.requests);
+    const std::string_view rest = input.substr(used);
     limits.authenticated = authenticated || !core->access().MustAuthenticate(*this);
-    const resp::ParseOutcome outcome = parser_.Next(input.substr(used), limits);
-    if (outcome == resp::ParseOutcome::kIncomplete) break;
-    if (outcome == resp::ParseOutcome::kError) {
-      ProtocolError();
-      break;
+    if (!limits.authenticated) {
+      ahead.Clear();
+    } else if (ahead.empty() && parser_.idle()) {
+      ahead.Read(rest, limits);
     }
-    if (!parser_.args().empty()) {
-      if (!by_http && IsHttp(parser_.args()[0])) {
-        list_->HttpRefused(address);
-        Close("it speaks HTTP");
-        break;
-      }
-      if (!MayReply()) break;
-      if (core->Overloaded()) {
-        stalled_ = true;
-        core->WaitUntilCalm(this);
-        break;
-      }
-      if (user->share() != nullptr && MustWaitForShare(parser_.args())) break;
-      // Only what is in input_ can be given away.
-      const bool may_give =
-          parser_.consumed() >= data::kSharedFrom && input.end() == std::string_view(input_).end();
-      const engine::Dispatched dispatched =
-          may_give ? DispatchLarge(input.substr(used + parser_.consumed()))
-                   : engine::Dispatch(this, parser_.args());
-      if (dispatched == engine::Dispatched::kTryLater) {
-        stalled_ = true;
-        may_run_ = true;  // it is counted already
-        break;
-      }
-      CountForUser(parser_.consumed());
-      if (gave_input_) break;
-    }
-    used += parser_.consumed();
+    taken = ahead.empty() ? ParseAndTake(rest, limits) : TakeAhead(&ahead);
+    if (taken.requests == 0 || gave_input_) break;
+    used += taken.bytes;
     if (core->command_ns() - began_ns > kSliceNs && used < input.size() && MayProcess()) {
       stalled_ = true;
       core->ResumeLater(this);
@@ -312,6 +287,62 @@ size_t Session::Process(std::string_view input) {
   }
   processing_ = false;
   return used;
+}
+
+bool Session::MayTake(engine::Args args) {
+  if (!by_http && IsHttp(args[0])) {
+    list_->HttpRefused(address);
+    Close("it speaks HTTP");
+    return false;
+  }
+  if (!MayReply()) return false;
+  if (core->Overloaded()) {
+    stalled_ = true;
+    core->WaitUntilCalm(this);
+    return false;
+  }
+  return user->share() == nullptr || !MustWaitForShare(args);
+}
+
+engine::Taken Session::Conclude(engine::Dispatched dispatched, size_t bytes) {
+  if (dispatched == engine::Dispatched::kTryLater) {
+    stalled_ = true;
+    may_run_ = true;  // it is counted already
+    return {};
+  }
+  CountForUser(bytes);
+  return {.requests = 1, .bytes = bytes};
+}
+
+engine::Taken Session::TakeAhead(engine::LookAhead* ahead) {
+  static_assert(engine::LookAhead::kMostBytes < data::kSharedFrom, "see DispatchLarge");
+  const engine::LookAhead::Parsed& request = ahead->front();
+  if (!MayTake(request.args)) return {};
+  if (request.simple != nullptr) {
+    // A user's share is asked for each request.
+    const uint32_t most = user->share() == nullptr ? UINT32_MAX : 1;
+    const engine::Taken taken = engine::DispatchSimple(this, ahead, most);
+    if (taken.requests > 0) {
+      CountForUser(taken.bytes);
+      return taken;
+    }
+  }
+  ahead->Pop();
+  return Conclude(engine::Dispatch(this, request.args), request.bytes);
+}
+
+engine::Taken Session::ParseAndTake(std::string_view input, const resp::ParserLimits& limits) {
+  const resp::ParseOutcome outcome = parser_.Next(input, limits);
+  if (outcome == resp::ParseOutcome::kError) ProtocolError();
+  if (outcome != resp::ParseOutcome::kRequest) return {};
+  const size_t bytes = parser_.consumed();
+  if (parser_.args().empty()) return {.requests = 1, .bytes = bytes};
+  if (!MayTake(parser_.args())) return {};
+  // Only what is in input_ can be given away.
+  const bool may_give = bytes >= data::kSharedFrom && input.end() == std::string_view(input_).end();
+  return Conclude(
+      may_give ? DispatchLarge(input.substr(bytes)) : engine::Dispatch(this, parser_.args()),
+      bytes);
 }
 
 engine::Dispatched Session::DispatchLarge(std::string_view behind) {

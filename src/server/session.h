@@ -77,6 +77,14 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   // bytes were used.
   size_t Process(std::string_view input);
   void ProcessBuffered();
+  // These two take the next request, and the first one perhaps more. None is taken if it isn't
+  // whole, or has to wait.
+  engine::Taken TakeAhead(engine::LookAhead* ahead);
+  engine::Taken ParseAndTake(std::string_view input, const resp::ParserLimits& limits);
+  // False: the request has to wait, or the client is closed.
+  bool MayTake(engine::Args args);
+  // Notes how the dispatch of one request of so many bytes has ended.
+  engine::Taken Conclude(engine::Dispatched dispatched, size_t bytes);
   // Dispatches the large request that parser_ has found in input_, in front of `behind`. If it is
   // large because of one argument, its buffer may be kept by whoever stores that
   // (Core::large_argument), and input_ is what was behind it.

@@ -228,9 +228,10 @@ def a_script_that_wants_a_partition_without_a_majority_stops_no_other():
             wait_for("it leads", lambda p=partition: c.ask("CLUSTER", "TRANSFER", p, node_id(nodes[1])) and places(nodes[1])[p]["leader"] == node_id(nodes[1]))
         nodes[0].kill()
         c.send("EVAL", f"redis.call('set', KEYS[1], 1) return redis.call('set', '{A}', 1)", 1, D)
-        equal(answer(other, "SET", f"{{{D}}}other", 1), "OK")
+        # C is in the partition of D. The slot of D may be latched until the other partition can say how the script ended.
+        equal(answer(other, "SET", C, 1), "OK")
         assert isinstance(c.read(timeout=20), ReplyError)
-        # Its own keys may be latched until the other partition can say how it ended.
+        equal(answer(other, "SET", C, 2), "OK")
         nodes[0].start()
         assert answer(other, "MGET", A, D) in ([None, None], [b"1", b"1"])
 

@@ -22,6 +22,12 @@ struct Destination {
   // It may use keys that it doesn't name, and there are several partitions.
   bool any_key = false;
 
+  static Destination Of(uint32_t id) {
+    Destination where;
+    where.of_keys.push_back(id);
+    return where;
+  }
+
   bool is_multi_partition() const { return any_key || of_keys.size() > 1; }
   // To of_keys.
   void Add(uint32_t id);

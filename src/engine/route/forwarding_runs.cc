@@ -74,10 +74,14 @@ void Forwarding::RunFor(std::shared_ptr<Routed> routed) {
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
     HeldCharge charge(&host_->held_bytes(home), request.MemoryBytes());
     auto held = has_epoch ? guard_.NoteHeld(CoreSource(home), request.partition) : nullptr;
+    const bool is_step = request.txn != nullptr;
     auto again = [this, routed = std::move(routed), held = std::move(held)]() mutable {
       RunFor(std::move(routed));
     };
-    partition->Hold(std::move(admission), {origin.place, std::move(again), std::move(charge)});
+    partition->Hold(std::move(admission), {.place = origin.place,
+                                           .task = std::move(again),
+                                           .charge = std::move(charge),
+                                           .goes_first = is_step});
     return;
   }
   if (!partition->ready()) {
@@ -132,9 +136,11 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
   }
   // Not charged to this node: the other one bounds what it has under way here.
   const auto to_run_again = [&]() -> HeldRequest {
-    return {origin.place, [this, home, caller, held = std::move(request)]() mutable {
-              RunForPeer(home, caller, std::move(held));
-            }};
+    const bool is_step = request.txn != nullptr;
+    auto again = [this, home, caller, held = std::move(request)]() mutable {
+      RunForPeer(home, caller, std::move(held));
+    };
+    return {.place = origin.place, .task = std::move(again), .goes_first = is_step};
   };
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
     return partition->Hold(std::move(admission), to_run_again());

@@ -149,12 +149,17 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
     Admission admission =
         partition->Admit(origin, requests, /*passes_script=*/false, request.watched);
     if (admission.waits() && may_wait) {
+      const bool waits_for_fiber = admission.verdict == Admission::Verdict::kFiber;
       // If the partition is kept for another request, that one may need the others next.
       const bool gives_way = partition->runs().turns().kept_until_ns() != 0;
-      for (Partition* const other : partitions_) {
-        if (gives_way && other != partition) other->runs().turns().GiveWay(origin);
-      }
       HoldAt(partition, std::move(admission));
+      for (Partition* const other : partitions_) {
+        if (other == partition) continue;
+        Turns& turns = other->runs().turns();
+        if (gives_way) turns.GiveWay(origin);
+        if (waits_for_fiber)
+          turns.NoteWaitsElsewhere(origin, held_, other->host()->clock().MonotonicNs());
+      }
       return false;
     }
     // A backup has to see all of a transaction or nothing.
@@ -187,11 +192,13 @@ void Operation::HoldAt(Partition* partition, Admission admission) {
     held.reset();
     self->Wake(there);
   };
-  partition->Hold(std::move(admission),
-                  {{reply.core, reply.client, 0},
-                   std::move(wake),
-                   HeldCharge(&host_.held_bytes(reply.core), request.MemoryBytes()),
-                   /*is_multi_partition=*/true});
+  const ReplyAddress place{reply.core, reply.client, 0};
+  const auto has_called = [&place](Partition* one) { return one->runs().turns().WasCalled(place); };
+  partition->Hold(
+      std::move(admission),
+      {place, std::move(wake), HeldCharge(&host_.held_bytes(reply.core), request.MemoryBytes()),
+       /*is_multi_partition=*/true,
+       /*goes_first=*/std::ranges::any_of(partitions_, has_called)});
 }
 
 // ---- Waiting for keys

@@ -63,13 +63,14 @@ void LongRuns::Hold(std::string connection, HeldRequest request) {
   if (request.is_multi_partition) {
     // Its task only calls it, which is of use only if it can have the partition then.
     request.task = [this, connection, place = request.place, call = std::move(request.task),
-                    charge = std::move(request.charge),
+                    charge = std::move(request.charge), is_late = request.goes_first,
                     pin = turns_.PinCall(request.place)]() mutable {
       if (turns_.kept_until_ns() != 0 || (suspended() && !run_->busy)) {
-        return Hold(std::move(connection), {place, std::move(call), std::move(charge), true});
+        return Hold(std::move(connection), {place, std::move(call), std::move(charge),
+                                            /*is_multi_partition=*/true, is_late});
       }
       call();
-      turns_.NoteCalled(place, host_->clock().MonotonicNs(), !suspended());
+      turns_.NoteCalled(place, host_->clock().MonotonicNs(), is_late, !suspended());
       if (turns_.kept_until_ns() != 0) host_->ContinueSoon(partition_);
     };
   }
@@ -312,11 +313,9 @@ void LongRuns::ServeHeld() {
 }
 
 void LongRuns::Continue() {
-  if (run_ == nullptr && turns_.kept_until_ns() != 0) {
-    if (host_->clock().MonotonicNs() < turns_.kept_until_ns()) {
-      return host_->ContinueSoon(partition_);
-    }
-    turns_.EndTurn();
+  if (run_ == nullptr && turns_.kept_until_ns() != 0 &&
+      turns_.GoesOn(host_->clock().MonotonicNs())) {
+    return host_->ContinueSoon(partition_);
   }
   // Behind a run over several partitions others are served here; see Answer.
   if ((run_ == nullptr || run_->busy) && (misses_tick_ || IsAwaited())) ServeHeld();

@@ -1,6 +1,8 @@
 #include "partition/memory/eviction.h"
 
 #include <algorithm>
+#include <array>
+#include <span>
 #include <string>
 
 #include "base/check.h"
@@ -69,6 +71,39 @@ data::Object* FirstToExpire(const Partition& partition, const data::Database& da
   return first;
 }
 
+// Random keys of a database, or of those with an expiry. They are drawn several at a time, so that
+// the waits for their memory overlap. The database must not change meanwhile.
+class Samples {
+ public:
+  // `wanted`: how many will probably be taken.
+  Samples(const VictimIndex::Victims& victims, Rng* rng, size_t wanted)
+      : victims_(victims), rng_(rng), at_once_(std::min(wanted, data::Table::kMostSampled)) {}
+
+  // REQUIRES: there is such a key.
+  data::Object* Next() {
+    if (left_ == 0) Draw();
+    return drawn_[--left_];
+  }
+
+ private:
+  void Draw() {
+    left_ = at_once_;
+    const std::span objects(drawn_.data(), at_once_);
+    if (!victims_.only_volatile) return victims_.database.table.Sample(rng_, objects);
+    const data::DeadlineHeap& expiries = victims_.database.expiries;
+    for (data::Object*& object : objects) {
+      object = expiries.at(rng_->Below(expiries.size())).object;
+      __builtin_prefetch(object);
+    }
+  }
+
+  const VictimIndex::Victims& victims_;
+  Rng* const rng_;
+  const size_t at_once_;
+  std::array<data::Object*, data::Table::kMostSampled> drawn_;
+  size_t left_ = 0;
+};
+
 }  // namespace
 
 data::Keyspace& Eviction::KeyspaceOf(EvictionRank rank) const {
@@ -119,11 +154,11 @@ data::Object* Eviction::Candidate(EvictionRank rank, uint32_t logical, int64_t* 
   Rng* const rng = &partition_->rng_;
   VictimIndex* const index = IndexOf(logical, count, count + kept_keys);
   if (index != nullptr) index->Fill(victims, count);
+  const bool random =
+      policy == MaxmemoryPolicy::kAllkeysRandom || policy == MaxmemoryPolicy::kVolatileRandom;
+  Samples drawn(victims, rng, random ? 1 : static_cast<size_t>(config.maxmemory_samples));
   const auto draw = [&]() -> data::Object* {
-    if (index == nullptr) {
-      return victims.only_volatile ? database.expiries.at(rng->Below(count + kept_keys)).object
-                                   : database.table.Random(rng);
-    }
+    if (index == nullptr) return drawn.Next();
     // When all entries were out of date, the rest of a scan comes first, and then a whole one.
     for (int scans = 0; scans < 2; ++scans) {
       if (data::Object* const object = index->Draw(victims, rng)) return object;
@@ -131,8 +166,6 @@ data::Object* Eviction::Candidate(EvictionRank rank, uint32_t logical, int64_t* 
     }
     return index->Draw(victims, rng);
   };
-  const bool random =
-      policy == MaxmemoryPolicy::kAllkeysRandom || policy == MaxmemoryPolicy::kVolatileRandom;
   const bool lfu = IsLfu(policy);
   const int64_t now_ns = host_->clock().MonotonicNs();
   data::Object* best = nullptr;

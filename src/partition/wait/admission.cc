@@ -30,6 +30,7 @@ std::string ConnectionOf(const Origin& origin, std::span<const Request> requests
 Admission Partition::Admit(const Origin& origin, std::span<const Request> requests,
                            bool passes_script, std::span<const WatchedKey> watched) const {
   using Verdict = Admission::Verdict;
+  if (requests.size() == 1 && IsClearFor(requests[0])) return {};
   Admission admission =
       AdmitInOrder(origin, requests, passes_script ? Company::kScript : Company::kLongCommand);
   if (!has_latches() || !admission.runs()) return admission;
@@ -100,6 +101,8 @@ void Partition::Hold(Admission admission, HeldRequest request) {
   using Verdict = Admission::Verdict;
   CHECK(admission.waits());
   std::string& connection = admission.connection;
+  // Only the fiber is taken for long by whichever request comes first.
+  request.goes_first &= admission.verdict == Verdict::kFiber;
   switch (admission.verdict) {
     case Verdict::kFiber:
       return runs_.Hold(std::move(connection), std::move(request));

@@ -2,7 +2,8 @@
 //
 // Such a request is only called when the fiber is free, and comes for the partition a moment later.
 // It could find the next long run there each time, so the partition is kept free for one that has
-// come too late. The same goes for a script that reaches over from another partition.
+// come too late, and stays so while that one waits for the fiber of its other partitions. The same
+// goes for a script that reaches over from another partition.
 //
 // Only the thread that holds the partition's core lock.
 #pragma once
@@ -28,9 +29,17 @@ class Turns {
     return origin.is_multi_partition && expected_ == ClientOf(origin.place);
   }
   void EndTurn() { kept_until_ns_ = 0; }
+  // Ends the turn if its time is over. Returns whether it goes on.
+  bool GoesOn(int64_t now_ns);
 
-  // Notes that a queued request has been called. `is_free`: nothing is suspended.
-  void NoteCalled(const ReplyAddress& place, int64_t now_ns, bool is_free);
+  // Whether the request has been called, and hasn't got its partitions since.
+  bool WasCalled(const ReplyAddress& place) const { return called_.contains(ClientOf(place)); }
+  // Notes that a queued request has been called. `is_late`: it was called before, by any of its
+  // partitions. `is_free`: nothing is suspended.
+  void NoteCalled(const ReplyAddress& place, int64_t now_ns, bool is_late, bool is_free);
+  // The request waits for the fiber of another partition while `waits` lives. If this one is kept
+  // for it, the turn lasts for so long.
+  void NoteWaitsElsewhere(const Origin& origin, std::weak_ptr<char> waits, int64_t now_ns);
   // The request is queued. Its last call isn't forgotten while the result lives, however long the
   // runs in front of it take.
   [[nodiscard]] std::shared_ptr<char> PinCall(const ReplyAddress& place);
@@ -62,6 +71,8 @@ class Turns {
   int64_t for_script_ns_ = 0;           // the same for scripts of other partitions
   std::optional<ClientName> expected_;  // whose turn it is; nothing: that script's
   int64_t kept_until_ns_ = 0;
+  std::weak_ptr<char> waits_elsewhere_;  // see NoteWaitsElsewhere
+  int64_t elsewhere_since_ns_ = 0;
 };
 
 }  // namespace holdfast::engine

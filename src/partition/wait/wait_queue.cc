@@ -66,7 +66,8 @@ void WaitQueue::Advance(const std::string& connection) {
   const auto it = connections_.find(connection);
   if (it == connections_.end()) return;
   const Arrival first = *it->second.begin();
-  if (entries_.at(first).unwoken == 0) ready_.insert(first);
+  const Entry& entry = entries_.at(first);
+  if (entry.unwoken == 0) ready_.insert(RankOf(entry, first));
 }
 
 WaitQueue::Entry WaitQueue::Take(Arrival arrival) {
@@ -74,7 +75,7 @@ WaitQueue::Entry WaitQueue::Take(Arrival arrival) {
   if (entry.unwoken > 0) {
     for (const WaitReason& reason : entry.reasons) waits_.erase({reason, arrival});
   }
-  ready_.erase(arrival);
+  ready_.erase(RankOf(entry, arrival));
   const auto connection = connections_.find(entry.connection);
   connection->second.erase(arrival);
   if (connection->second.empty()) connections_.erase(connection);
@@ -84,7 +85,7 @@ WaitQueue::Entry WaitQueue::Take(Arrival arrival) {
 void WaitQueue::Run() {
   if (running_.has_value()) return;
   while (!ready_.empty()) {
-    const Arrival arrival = *ready_.begin();
+    const Arrival arrival = ready_.begin()->second;
     Entry entry = Take(arrival);
     running_ = {entry.connection, arrival, std::move(entry.pins)};
     entry.request.task();

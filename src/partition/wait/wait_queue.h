@@ -5,7 +5,7 @@
 //      └──────────────── it has to wait again, and keeps its place ───────────────┘
 //
 // A connection's requests run in their order. Those of different connections don't wait for each
-// other, and run in the order of arrival when several can.
+// other, and run in the order of arrival when several can, but see HeldRequest::goes_first.
 //
 // Only the thread that holds the partition's core lock.
 #pragma once
@@ -63,6 +63,10 @@ struct HeldRequest {
   HeldCharge charge = {};  // its bytes, counted for its client's core
   // It needs other partitions as well: `task` only calls it, and it comes for this one later.
   bool is_multi_partition = false;
+  // When it is woken, it runs before the ordinary requests of other connections. It belongs to a
+  // request over several partitions, which would never have them at one time if it went to the end
+  // of each one's queue.
+  bool goes_first = false;
 };
 
 // The connection that a request came by.
@@ -179,6 +183,11 @@ class WaitQueue {
   };
   using Waits = std::set<std::pair<WaitReason, Arrival>>;
 
+  using Rank = std::pair<bool, Arrival>;  // the lowest runs first
+
+  static Rank RankOf(const Entry& entry, Arrival arrival) {
+    return {!entry.request.goes_first, arrival};
+  }
   Waits::iterator Wake(Waits::iterator wait);
   Entry Take(Arrival arrival);
   // Makes the connection's first request ready, if that is woken.
@@ -188,7 +197,7 @@ class WaitQueue {
   std::map<Arrival, Entry> entries_;
   absl::flat_hash_map<std::string, std::set<Arrival>> connections_;  // none is empty
   Waits waits_;
-  std::set<Arrival> ready_;  // woken, and first of their connection
+  std::set<Rank> ready_;  // woken, and first of their connection
   std::optional<Running> running_;
   Arrival arrivals_ = 0;
 };

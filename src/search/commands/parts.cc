@@ -75,7 +75,7 @@ class MergeRun {
       if (client_ == nullptr) throw Stops();
       if (core_.clock().MonotonicMs() - began_ms > limit_ms) ThrowTimeout(limit_ms);
     };
-    Work work(look, core_.config().MostReplyBytes() + engine::kFreeOutputBytes);
+    Work work(look, core_.config().MostReplyBytes(client_->no_evict) + engine::kFreeOutputBytes);
     std::vector<ByteReader> parts = parts_;
     resp::Writer writer(&merged_, client_->protocol);
     try {
