@@ -107,6 +107,19 @@ def replies_of_json_and_searches_end_at_the_limit_for_clients():
             equal((len(page), cursor != 0), (11, True))
 
 
+@test
+def a_client_that_is_never_evicted_gets_replies_above_maxmemory_clients():
+    nodes = cluster(size=2, partitions=2, cores=1, maxmemory_clients="4mb")
+    spread_leaders(nodes)
+    for each in nodes:
+        with each.client() as c:
+            c("JSON.SET", "array", "$", str([1] * 5000))
+            request = ("JSON.GET", "array", "INDENT", " " * 2000)
+            assert "would be longer" in c.error(*request)
+            c("CLIENT", "NO-EVICT", "ON")
+            assert len(c(*request)) > 8 * MB
+
+
 def fill_for_index(c: Client) -> None:
     """Their index takes over 10 MB."""
     script = """local text = ''

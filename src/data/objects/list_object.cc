@@ -131,7 +131,7 @@ void ListObject::Splice(Run* run, const Packed& next, const Item& item) {
   }
   char* const value =
       std::copy(varints, own_end, SpliceTight(&run->bytes, next.begin, replaced, added));
-  std::copy(own_end, end, std::ranges::copy(item.value, value).out);
+  std::copy(own_end, end, std::copy(item.value.begin(), item.value.end(), value));
   if (is_first) run->first = item.position;
   if (is_last) run->last = item.position;
   ++run->count;

@@ -318,6 +318,31 @@ TEST_CASE("a random key is roughly as likely as any other") {
   }
 }
 
+TEST_CASE("the keys of a sample are independent of each other, and of their places in it") {
+  constexpr uint16_t kFirstSlot = 100;
+  constexpr uint16_t kUsedSlots[] = {kFirstSlot, 101, 227, 228, 399, 400};
+  constexpr size_t kUsed = std::size(kUsedSlots);
+  Table table(kFirstSlot, 400, kSeed);
+  std::map<Object*, size_t> slot_of;
+  for (size_t i = 0; i < 50 * kUsed; ++i) {
+    const std::string key = std::to_string(i);
+    Object* object = Make(key);
+    slot_of[object] = i % kUsed;
+    table.Insert(At(key, kUsedSlots[i % kUsed]), object);
+  }
+  Rng rng(12);
+  constexpr int kPerPair = 1000;
+  int pairs[kUsed][kUsed] = {};
+  for (size_t i = 0; i < kUsed * kUsed * kPerPair; ++i) {
+    Object* found[Table::kMostSampled];
+    table.Sample(&rng, found);
+    ++pairs[slot_of.at(found[0])][slot_of.at(found[1])];
+  }
+  for (const auto& row : pairs) {
+    for (const int count : row) CHECK(count == doctest::Approx(kPerPair).epsilon(0.15));
+  }
+}
+
 int64_t NowNs() {
   return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::nanoseconds(1);
 }

@@ -42,6 +42,7 @@ enum RequestCase : unsigned {
   kBehindRequest = 1u << 9,  // which may not have run
   kBehindReply = 1u << 10,   // whose request has run
   kBehindFollowerRead = 1u << 11,
+  kSimple = 1u << 12,
 };
 
 RequestFacts MakeRequest(const Command* command, unsigned with) {
@@ -52,6 +53,7 @@ RequestFacts MakeRequest(const Command* command, unsigned with) {
           .key_partitions = has(kTwoKeys) ? 2u : 1u,
           .any_key = has(kAnyKey),
           .has_once = has(kOnce),
+          .is_simple = has(kSimple),
           .needs_stream_ends = has(kStreamEnds),
           .needs_own_thread = has(kOwnThread),
           .is_readonly = has(kSentReadonly),
@@ -121,6 +123,14 @@ const WayRow kWayRows[] = {
     {&kXread, kStreamEnds, kLeader, Way::kRouted},
     {&kXread, kStreamEnds, kOtherCore, Way::kRouted},
     {&kGet, kSentReadonly, kBusyLane, Way::kRouted},
+
+    // Simple requests.
+    {&kSet, kSimple, kLeader, Way::kTogether, Way::kRouted},
+    {&kSet, kSimple | kBehindReply, kOtherCore, Way::kTogether, Way::kRouted},
+    {&kSet, kSimple | kBehindRequest, kOtherCore, Way::kRouted},
+    {&kSet, kSimple, kBusyLane, Way::kRouted},
+    {&kGet, kSimple | kSentReadonly, kFollower, Way::kFollowerRead},
+    {&kSearch, kSimple, kLeader, Way::kOwnSteps},
 
     // One partition, led by another node.
     {&kGet, kPlain, kFollower, Way::kRouted},
@@ -196,7 +206,7 @@ TEST_CASE("the way of each kind of request, and the next one when that fails") {
 }
 
 TEST_CASE("a way that has failed is followed by a later one, whatever the facts are by then") {
-  constexpr Way kMayFail[] = {Way::kOwnSteps, Way::kCopies, Way::kHere, Way::kLockedCore};
+  constexpr Way kMayFail[] = {Way::kOwnSteps, Way::kCopies, Way::kTogether, Way::kHere, Way::kLockedCore};
   size_t earlier_ways = 0;
   for (const WayRow& row : kWayRows) {
     if ((row.request & kNoPartition) != 0) continue;

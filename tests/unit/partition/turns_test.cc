@@ -12,7 +12,7 @@ Origin WideOf(uint64_t client) { return {{0, client, 0}, {}, /*is_multi_partitio
 
 // Calls client 1's request, and returns for how long the partition is kept for it.
 int64_t CallWide(Turns* turns, bool is_free = true) {
-  turns->NoteCalled(WideOf(1).place, kSomeTimeNs, is_free);
+  turns->NoteCalled(WideOf(1).place, kSomeTimeNs, turns->WasCalled(WideOf(1).place), is_free);
   return turns->kept_until_ns() == 0 ? 0 : turns->kept_until_ns() - kSomeTimeNs;
 }
 
@@ -54,8 +54,23 @@ TEST_CASE("a late request is remembered while it is queued, and forgotten when i
     auto pin = turns.PinCall(WideOf(1).place);
     if (!is_queued) pin.reset();
     turns.NoteFree(kMuchLaterNs);
-    turns.NoteCalled(WideOf(1).place, kMuchLaterNs, /*is_free=*/true);
-    CHECK((turns.kept_until_ns() > kMuchLaterNs) == is_queued);
+    CHECK(turns.WasCalled(WideOf(1).place) == is_queued);
+  }
+}
+
+TEST_CASE("a turn lasts while its request waits at another partition, but not for ever") {
+  constexpr int64_t kSecondNs = 1'000'000'000;
+  enum Case { kGoesOnWaiting, kIsCalledThere, kOfAnother };
+  for (const Case what : {kGoesOnWaiting, kIsCalledThere, kOfAnother}) {
+    Turns turns;
+    turns.NoteCalled(WideOf(1).place, kSomeTimeNs, /*is_late=*/true, /*is_free=*/true);
+    auto waits = std::make_shared<char>();
+    turns.NoteWaitsElsewhere(WideOf(what == kOfAnother ? 2 : 1), waits, kSomeTimeNs);
+    CHECK(turns.GoesOn(2 * kSecondNs) == (what != kOfAnother));
+    if (what == kIsCalledThere) waits.reset();
+    CHECK(turns.GoesOn(2 * kSecondNs + kSomeTimeNs) == (what != kOfAnother));
+    CHECK(turns.GoesOn(3 * kSecondNs) == (what == kGoesOnWaiting));
+    CHECK_FALSE(turns.GoesOn(6 * kSecondNs));
   }
 }
 

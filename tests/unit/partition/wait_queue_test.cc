@@ -47,6 +47,7 @@ class QueueAndList {
     ReplyAddress place;
     std::vector<WaitReason> reasons;
     std::vector<std::weak_ptr<char>> pins;
+    bool goes_first = false;
   };
 
   uint64_t AnyClient() { return 1 + rng_.Below(kClients); }
@@ -64,9 +65,11 @@ class QueueAndList {
     return it == list_.end() ? nullptr : &*it;
   }
   std::vector<Listed>::iterator Next() {
-    return std::ranges::find_if(list_, [this](const Listed& one) {
+    const auto may_run = [this](const Listed& one) {
       return one.reasons.empty() && FirstOf(one.place.client) == &one;
-    });
+    };
+    const auto first = std::ranges::find_if(list_, [&](const Listed& one) { return one.goes_first && may_run(one); });
+    return first != list_.end() ? first : std::ranges::find_if(list_, may_run);
   }
   template <typename Predicate>
   bool Drop(const Predicate& is_gone) {
@@ -87,8 +90,9 @@ class QueueAndList {
     for (WaitReason& reason : one->reasons) reason = AnyReason();
     const auto pin = std::make_shared<char>();
     one->pins.push_back(pin);
+    one->goes_first = rng_.Chance(1, 4);
     queue_.Add(std::to_string(one->place.client),
-               {one->place, [this, place = one->place] { RunTask(place); }}, one->reasons, {pin});
+               {.place = one->place, .task = [this, place = one->place] { RunTask(place); }, .goes_first = one->goes_first}, one->reasons, {pin});
   }
 
   void Arrive() {

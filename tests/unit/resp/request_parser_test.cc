@@ -1,5 +1,6 @@
 #include "resp/request_parser.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -480,20 +481,39 @@ TEST_CASE("requests: the work is linear in the request's size") {
   CHECK(SecondsInPieces(line + "\n", 1, line.size() / 5) < kSeconds);
 }
 
-TEST_CASE("a quick look finds the first strings of whole requests, and nothing else") {
-  const std::string first = "*3\r\n$3\r\nSET\r\n$2\r\nk1\r\n$0\r\n\r\n";
-  const std::string both = first + "*1\r\n$4\r\nPING\r\n";
-  std::string_view input = both;
-  std::string_view two[2];
-  CHECK((SkipRequest(&input, two) && two[0] == "SET" && two[1] == "k1"));
-  CHECK((SkipRequest(&input, two) && two[0] == "PING" && two[1].empty() && input.empty()));
-  std::vector<std::string> others = {"PING\r\n", "*17\r\n", "*1\r\n$18446744073709551615\r\nx\r\n"};
-  for (size_t size = 0; size < first.size(); ++size) others.push_back(first.substr(0, size));
-  for (const std::string& other : others) {
-    input = other;
-    CHECK_FALSE(SkipRequest(&input, two));
-    CHECK(input == other);
+TEST_CASE("a plain request is taken as the parser takes it, and anything else is left") {
+  const std::string whole = Encode({"SET", "k1", "", std::string(120, 'v')});
+  ParserLimits limits;
+  std::string_view room[4];
+  const auto is_taken = [&](const std::string& bytes) {
+    std::string_view input = bytes;
+    const auto args = TakePlainRequest(&input, limits, room);
+    if (args.empty()) {
+      REQUIRE(input == bytes);
+      return false;
+    }
+    RequestParser parser;
+    REQUIRE(parser.Next(bytes, limits) == ParseOutcome::kRequest);
+    REQUIRE(std::ranges::equal(args, parser.args()));
+    REQUIRE(input == std::string_view(bytes).substr(parser.consumed()));
+    return true;
+  };
+  CHECK(is_taken(whole));
+  CHECK(is_taken(whole + whole));
+  for (size_t size = 0; size < whole.size(); ++size) CHECK_FALSE(is_taken(whole.substr(0, size)));
+  for (const std::string& other : {"PING\r\n"s, "*0\r\n"s, "*1\r\n$01\r\nx\r\n"s, Encode({"a", "b", "c", "d", "e"}),
+                                   "*1\r\n$18446744073709551617\r\nx\r\n"s}) {
+    CHECK_FALSE(is_taken(other));
   }
+  Rng rng(1);
+  constexpr std::string_view kTelling = "*$-0139\r\nx";
+  for (int i = 0; i < 5000; ++i) {
+    std::string changed = whole + whole;
+    changed.replace(rng.Below(40), rng.Below(2), 1, kTelling[rng.Below(kTelling.size())]);
+    (void)is_taken(changed);
+  }
+  limits.max_bulk_bytes = 119;
+  CHECK_FALSE(is_taken(whole));
 }
 
 }  // namespace

@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""A request over several partitions waits only for a few scripts, however many are queued at each of them."""
+
+# long tests: faults
+
+import time
+
+from distributed_loads import PARTITIONS, A, B, apart, count_distributed
+from harness import PATIENCE, Server, equal, long, main, test, wait_for, working
+
+SCRIPT = "for i = 1, tonumber(ARGV[1]) do end return redis.call('INCR', KEYS[1])"
+
+
+def loops_a_second(server: Server) -> float:
+    loops, times = 5_000_000, []
+    with server.client() as c:
+        for _ in range(5):
+            began = time.monotonic()
+            c("EVAL", SCRIPT, 1, "probe", loops)
+            times.append(time.monotonic() - began)
+    return loops / min(times)
+
+
+def most_scripts_during(servers: list[Server], loads: dict[str, tuple[int, float]], rounds: int) -> int:
+    """`loads`: by key, how many clients send scripts, and for how many seconds each one runs. Returns the most scripts
+    of one partition that began and ended during a transaction over both."""
+    counters = {f"scripts:{{{key}}}": load for key, load in loads.items()}
+    ended = dict.fromkeys(counters, 0)
+    rate = loops_a_second(servers[0])
+
+    def work_on(counter: str, seconds: float):
+        c = servers[0].client(timeout=60 * PATIENCE)
+
+        def work() -> None:
+            count = c("EVAL", SCRIPT, 1, counter, int(seconds * rate))
+            ended[counter] = max(ended[counter], count)
+
+        return work
+
+    most = 0
+    works = [work_on(counter, seconds) for counter, (clients, seconds) in counters.items() for _ in range(clients)]
+    with working(*works), servers[-1].client(timeout=60 * PATIENCE) as c:
+        wait_for("scripts have run", lambda: all(ended.values()))
+        for number in range(1, rounds + 1):
+            before = dict(ended)
+            equal(c.pipeline([("MULTI",), ("INCR", A), ("INCR", B), ("EXEC",)])[-1], [number, number])
+            most = max(most, *(ended[counter] - before[counter] for counter in counters))
+    return most
+
+
+def most_with_two_leaders(loads: dict[str, tuple[int, float]], rounds: int) -> int:
+    nodes = apart()
+    most = most_scripts_during(nodes[:2], loads, rounds)
+    equal(count_distributed(nodes), rounds)
+    return most
+
+
+@test
+def a_local_transaction_waits_for_one_queue():
+    clients = 12
+    for cores in (1, 2):
+        most = most_scripts_during([Server(partitions=PARTITIONS, cores=cores)], {A: (clients, 0.03), B: (clients, 0.04)}, rounds=3)
+        assert most <= 2 * clients, most
+
+
+@long
+@test
+def a_local_transaction_outwaits_scripts_that_are_longer_than_a_turn():
+    most = most_scripts_during([Server(partitions=PARTITIONS, cores=2)], {A: (2, 2), B: (2, 2.3)}, rounds=2)
+    assert most <= 6, most
+
+
+@test
+def the_steps_of_a_distributed_transaction_pass_the_queues():
+    clients = 20
+    most = most_with_two_leaders({A: (clients, 0.06), B: (clients, 0.07)}, rounds=5)
+    assert most < clients, most
+
+
+@long
+@test
+def a_distributed_transaction_outwaits_scripts_that_are_longer_than_a_latch():
+    for loads in ({A: (2, 1.3)}, {B: (2, 1.3)}, {A: (2, 1.3), B: (2, 1.7)}):
+        most = most_with_two_leaders(loads, rounds=2)
+        assert most <= 12, (loads, most)
+
+
+main()
