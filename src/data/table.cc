@@ -247,10 +247,11 @@ void BasicTable<Node>::Prefetch(std::span<const HashedKey> keys) const {
         if (WordTag(word) == tag) break;
       }
       if (word == 0) continue;
-      // A small object spans two lines.
+      // A small object spans two or three lines.
       const char* object = reinterpret_cast<const char*>(WordNode<Node>(word));
       __builtin_prefetch(object);
       __builtin_prefetch(object + 64);
+      __builtin_prefetch(object + 112);
     }
   }
 }

@@ -492,7 +492,8 @@ Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
   bool goes_on = true;
   while (goes_on) {
     const LookAhead::Parsed& request = ahead->front();
-    if (!IsRefusedByRules(client, *request.simple, request.args)) {
+    goes_on = !IsRefusedByRules(client, *request.simple, request.args);
+    if (goes_on) {
       NoteTaken(client, *request.simple);
       goes_on = run.Run(request);
     }

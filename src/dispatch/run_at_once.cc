@@ -132,10 +132,10 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
   if (result.announces) WaitForAnnouncement(client, partition, result);
 }
 
-// For a command that doesn't block. `key`: see Partition::Execute.
+// For a command that doesn't block. `shared` may be null.
 [[gnu::always_inline]] inline void RunOnOwnCore(Client* client, Partition* partition,
                                                 const Request& request, const Caller& caller,
-                                                const data::HashedKey* key) {
+                                                SharedWork* shared) {
   NoteRunHere(client, partition->id(), request.command->may_write());
   // A payload is made in the buffer only when nothing else is in it.
   if (client->core->large_argument.buffer != nullptr) partition->BeginEntry();
@@ -144,20 +144,20 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
   std::string* const out = client->replies.Begin(partition);
   const size_t begin = out->size();
   const ExecResult result =
-      partition->Execute(request, caller, {}, out, /*may_leave_value=*/true, key);
+      partition->Execute(request, caller, {}, out, /*may_leave_value=*/true, shared);
   Conclude(client, Way::kHere, partition, request, result, out, begin);
 }
 
 // The same under the lock of another core.
 void RunOnLockedCore(Client* client, Partition* partition, const Request& request,
-                     const Caller& caller, const data::HashedKey* key) {
+                     const Caller& caller, SharedWork* shared) {
   const CoreState& there = *partition->host()->core();
   const PubSub::AfterReply after_reply(client);  // a script may come to this core's partitions
   std::string* const out = client->replies.Begin(nullptr);
   const size_t begin = out->size();
   const int64_t before_ns = there.command_ns();
   const ExecResult result =
-      partition->Execute(request, caller, {}, out, /*may_leave_value=*/true, key);
+      partition->Execute(request, caller, {}, out, /*may_leave_value=*/true, shared);
   client->core->NoteRunElsewhere(there.command_ns() - before_ns);
   Conclude(client, Way::kLockedCore, partition, request, result, out, begin);
 }
@@ -200,9 +200,9 @@ bool RunAtOnce(Client* client, Way way, uint32_t id, const Request& request) {
   if (request.command->has(kBlocking)) {
     RunBlocking(client, way, partition, request);
   } else if (way == Way::kHere) {
-    RunOnOwnCore(client, partition, request, CallerOf(*client), /*key=*/nullptr);
+    RunOnOwnCore(client, partition, request, CallerOf(*client), /*shared=*/nullptr);
   } else {
-    RunOnLockedCore(client, partition, request, CallerOf(*client), /*key=*/nullptr);
+    RunOnLockedCore(client, partition, request, CallerOf(*client), /*shared=*/nullptr);
   }
   return true;
 }
@@ -240,7 +240,9 @@ bool SimpleRun::Choose(const Command& command, uint32_t id) {
 bool SimpleRun::Run(const LookAhead::Parsed& parsed) {
   Core* const core = client_->core;
   const Request request{parsed.simple, parsed.args, client_->db};
-  const uint32_t id = core->engine().map().OfSlot(parsed.key.slot).id;
+  const SlotMap& map = core->engine().map();
+  // The table of slots is seldom in the cache.
+  const uint32_t id = map.is_divided() ? map.OfSlot(parsed.key.slot).id : map.first().id;
   const bool is_together =
       (request.command == command_ && id == id_) || Choose(*request.command, id);
   Partition* const partition =
@@ -253,11 +255,13 @@ bool SimpleRun::Run(const LookAhead::Parsed& parsed) {
   }
   if (!caller_.has_value()) caller_ = CallerOf(*client_);
   ++core->stats()->simple_requests;
+  shared_.key = &parsed.key;
   if (is_here_) {
-    RunOnOwnCore(client_, partition, request, *caller_, &parsed.key);
+    RunOnOwnCore(client_, partition, request, *caller_, &shared_);
   } else {
     ahead_->Prefetch(*partition->host()->core());
-    RunOnLockedCore(client_, partition, request, *caller_, &parsed.key);
+    shared_.clock_ns = 0;  // it may have waited for the lock
+    RunOnLockedCore(client_, partition, request, *caller_, &shared_);
   }
   return !client_->is_held() && !client_->closing;
 }

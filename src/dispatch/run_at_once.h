@@ -34,8 +34,8 @@ Partition* EnterPartition(const Client& client, Way way, uint32_t id,
 void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result);
 
 // Way::kTogether, for consecutive requests that DispatchSimple has let through. They run as those
-// above do, but share their Caller, and the choice of the way while command and partition stay the
-// same. Nothing else of the client may be dispatched while this lives.
+// above do, but share their Caller, readings of the clock, and the choice of the way while command
+// and partition stay the same. Nothing else of the client may be dispatched while this lives.
 class SimpleRun {
  public:
   SimpleRun(Client* client, LookAhead* ahead) : client_(client), ahead_(ahead) {}
@@ -51,6 +51,7 @@ class SimpleRun {
   Client* const client_;
   LookAhead* const ahead_;
   std::optional<Caller> caller_;  // from the first request that runs at once
+  SharedWork shared_;
   // What the way was chosen for, and whether that partition is on the client's core.
   const Command* command_ = nullptr;
   uint32_t id_ = 0;

@@ -186,9 +186,9 @@ bool ExecContext::OwnsNamesLike(std::string_view pattern) const {
 
 Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch,
                       bool may_be_cold) {
-  Key key;
+  // Made in its place: a copy would have to wait for the stores of its parts.
+  Key key{Hash(name)};
   saw_keys_ = true;
-  key.hashed = Hash(name);
   if (local_txn_ != nullptr) GoTo(key.hashed.slot);
   if (Workspace* const workspace = partition_->workspace_) {
     workspace->NoteLookup({&command, args, db}, name, may_be_cold);

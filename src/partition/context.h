@@ -440,7 +440,7 @@ class ExecContext {
   Partition* partition_;           // with several, that of the last key that was looked up
   LocalTxn* local_txn_ = nullptr;  // null: the request has this partition only
   bool has_moved_ = false;         // GoTo was called
-  const data::HashedKey* first_key_ = nullptr;  // see Partition::Execute
+  const data::HashedKey* first_key_ = nullptr;  // see SharedWork
   std::vector<data::HashedKey> ahead_;  // the keys that were last prefetched, and the next of them
   size_t next_ahead_ = 0;
   const uint32_t db_;

@@ -15,6 +15,15 @@ namespace holdfast::engine {
 
 class LocalTxn;
 
+// What a simple request (dispatch/dispatcher.h) brings to Partition::Execute, and leaves for the
+// next.
+struct SharedWork {
+  const data::HashedKey* key = nullptr;  // args[1] with its hash
+  // The end of the last request, which counts as the next one's beginning; monotonic. 0: the clock
+  // has to be read, since something may have taken long that is of neither.
+  int64_t clock_ns = 0;
+};
+
 struct Outcome {
   uint64_t index = 0;  // the last entry that a reply depends on
   // The client of this node whose reply can outlive the leadership (FormerTerm::Mark); 0: none.
@@ -39,8 +48,8 @@ struct Outcome {
   bool may_write = false;
   // Not empty: the request ends with this error, and what it has changed is taken back.
   std::string_view failure;
-  const data::HashedKey* first_key = nullptr;  // until its one command runs: see Partition::Execute
-  LocalTxn* local_txn = nullptr;               // the request has more partitions than one
+  SharedWork* shared = nullptr;                       // until its one command runs
+  LocalTxn* local_txn = nullptr;                      // the request has more partitions than one
   std::vector<absl::AnyInvocable<void()>> committed;  // ExecContext::WhenCommitted
 };
 

@@ -148,7 +148,9 @@ void Partition::BoundReplies(size_t begin, resp::Writer* writer, Outcome* outcom
 
 void Partition::Run(const Request& request, const Caller& caller, const ReplyAddress& address,
                     std::string* out, Outcome* outcome) {
-  const int64_t begin_ns = host_->clock().MonotonicNs();
+  SharedWork* const shared = std::exchange(outcome->shared, nullptr);
+  int64_t begin_ns = shared == nullptr ? 0 : std::exchange(shared->clock_ns, 0);
+  if (begin_ns == 0) begin_ns = host_->clock().MonotonicNs();
   const size_t begin = out->size();
   resp::Writer writer(out, caller.reply_protocol());
   if (runs_.inside() && (keyspace_->has_cold() || runs_.local_txn() != nullptr)) {
@@ -158,7 +160,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   ExecContext context(this, request, caller, &writer, begin_ns);
   context.may_postpone_ = outcome->may_postpone;
   context.may_leave_value_ = outcome->may_leave_value;
-  context.first_key_ = std::exchange(outcome->first_key, nullptr);
+  if (shared != nullptr) context.first_key_ = shared->key;
   context.runs_again_ = std::exchange(outcome->runs_again, false);
   context.local_txn_ = outcome->local_txn;
   context.RunHandler();
@@ -221,9 +223,17 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   // A session command's part that runs here is counted with the whole of it, and a deferred reply
   // when it is written.
   if (request.command->route == Route::kSession || outcome->deferred) return;
-  const int64_t ns = host_->clock().MonotonicNs() - begin_ns - context.paused_ns_;
-  const std::string_view reply = std::string_view(*out).substr(begin);
-  if (IsAuditedBy(*request.command, slots())) AuditCommand(request, caller, reply);
+  const int64_t end_ns = host_->clock().MonotonicNs();
+  AccountRun(context, end_ns - begin_ns - context.paused_ns_, std::string_view(*out).substr(begin));
+  const bool finishes_at_once =
+      !batch_.full() && !waits_.has_ready_keys() && !request.command->has(kAudited);
+  if (shared != nullptr && finishes_at_once) shared->clock_ns = end_ns;
+}
+
+inline void Partition::AccountRun(const ExecContext& context, int64_t ns, std::string_view reply) {
+  const Request request{&context.command, context.args, context.db_};
+  const Caller& caller = context.caller;
+  if (IsAuditedBy(context.command, slots())) AuditCommand(request, caller, reply);
   if (!context.error_counted_) return Account(request, caller, ns, reply);
   Account(request, WithErrorCounted(caller), ns, reply);
 }
@@ -300,7 +310,7 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
 
 ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
                                  const ReplyAddress& address, std::string* out,
-                                 bool may_leave_value, const data::HashedKey* first_key) {
+                                 bool may_leave_value, SharedWork* shared) {
   const std::string_view refusal = WhyRefused({&request, 1}, caller);
   if (!refusal.empty()) {
     resp::Writer(out, caller.protocol).Error(refusal);
@@ -319,7 +329,11 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
   Outcome outcome;
   outcome.may_postpone = true;
   outcome.may_leave_value = may_leave_value;
-  outcome.first_key = first_key;
+  outcome.shared = shared;
+  // WhyRefused may have evicted keys.
+  if (shared != nullptr && request.command->has(kDenyOom) && host_->config().maxmemory_bytes != 0) {
+    shared->clock_ns = 0;
+  }
   const size_t begin = out->size();
   NoteBegin();
   Run(request, caller, address, out, &outcome);

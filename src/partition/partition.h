@@ -184,13 +184,11 @@ class Partition : public replica::StateMachine {
   // Runs one command now. When the result is blocked, nothing was appended and the reply goes to
   // `address` later; when it is suspended, to LongRuns::WhenOver.
   // `may_leave_value`: the reply may end in `out` with the head of a bulk string. Then the caller
-  // puts TakeLeftValue(), and a line end, behind it. `first_key`: args[1] with its hash, if that is
-  // known.
+  // puts TakeLeftValue(), and a line end, behind it. `shared` may be null.
   ExecResult Execute(const Request& request, const Caller& caller, const ReplyAddress& address,
-                     std::string* out, bool may_leave_value = false,
-                     const data::HashedKey* first_key = nullptr) {
+                     std::string* out, bool may_leave_value = false, SharedWork* shared = nullptr) {
     if (caller.once != nullptr) return receipts_.ExecuteOnce(request, caller, address, out);
-    return ExecuteNow(request, caller, address, out, may_leave_value, first_key);
+    return ExecuteNow(request, caller, address, out, may_leave_value, shared);
   }
   // REQUIRES: the last result of Execute says that there is one.
   SharedBytes TakeLeftValue() { return std::exchange(left_value_, nullptr); }
@@ -373,8 +371,9 @@ class Partition : public replica::StateMachine {
   // ---- partition.cc
   // Execute, for a request that has to run.
   ExecResult ExecuteNow(const Request& request, const Caller& caller, const ReplyAddress& address,
-                        std::string* out, bool may_leave_value,
-                        const data::HashedKey* first_key = nullptr);
+                        std::string* out, bool may_leave_value, SharedWork* shared = nullptr);
+  // Counts and audits a command that has run.
+  void AccountRun(const ExecContext& context, int64_t ns, std::string_view reply);
   // Why a command with these flags can't be taken now; empty when it can. `requests`, if they are
   // known, may show that it needs no disk.
   std::string_view WhyRefused(uint32_t flags, std::span<const Request> requests = {});

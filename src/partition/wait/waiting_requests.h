@@ -51,6 +51,7 @@ class WaitingRequests {
   void WakeDatabases(uint32_t databases);
   // Wakes keys in which something is due; bounded work. Whether there may be more.
   bool FindDueKeys();
+  bool has_ready_keys() const { return !ready_keys_.empty(); }
   void ServeReadyKeys() {
     if (!ready_keys_.empty()) ServeWoken();
   }
