@@ -19,12 +19,11 @@ class RealClock final : public Clock {
   int64_t MonotonicNs() const override { return Read(CLOCK_MONOTONIC); }
 };
 
+constinit RealClock real_clock;
+
 }  // namespace
 
-Clock* SystemClock() {
-  static RealClock clock;
-  return &clock;
-}
+Clock* SystemClock() { return &real_clock; }
 
 std::string UtcTime(int64_t ms) {
   const auto seconds = static_cast<std::time_t>(ms / 1000);

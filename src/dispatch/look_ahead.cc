@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "base/numbers.h"
+#include "data/objects/collection.h"
+#include "data/objects/element_table.h"
 #include "dispatch/dispatcher.h"
 #include "engine/engine.h"
 #include "request/once.h"
@@ -115,14 +117,37 @@ void LookAhead::Prefetch(const CoreState& core) {
   fetched_cores_ |= bit;
   std::array<data::HashedKey, kMostRequests> keys;
   size_t count = 0;
-  for (size_t i = next_; i < end_; ++i) {
-    const data::HashedKey& key = requests_[i].key;
-    if (count == 0 || keys[count - 1].hash != key.hash) keys[count++] = key;
+  for (size_t first = next_, next = 0; first < end_; first = next) {
+    const data::HashedKey& key = requests_[first].key;
+    keys[count++] = key;
+    next = first + 1;
+    while (next < end_ && requests_[next].key.hash == key.hash) ++next;
+    if (next - first > 1) PrefetchElements(core, {&requests_[first], next - first});
   }
   PrefetchOwned(core, {keys.data(), count},
                 [this](const Partition& partition) -> const data::Table& {
                   return KeysIn(partition, client_.db);
                 });
+}
+
+void LookAhead::PrefetchElements(const CoreState& core, std::span<const Parsed> requests) const {
+  std::array<std::string_view, kMostRequests> elements;
+  size_t count = 0;
+  for (const Parsed& request : requests) {
+    if (request.simple == nullptr || request.args.size() < 3) continue;
+    // One of each request's elements. The last argument is one even behind a score.
+    if (request.simple->elements == ElementUse::kNamedInPairs) elements[count++] = request.args[2];
+    if (request.simple->elements == ElementUse::kNamed) elements[count++] = request.args.back();
+  }
+  if (count < 2) return;
+  const data::HashedKey& key = requests.front().key;
+  const Partition* const partition = core.FindPartition(core.engine().map().OfSlot(key.slot).id);
+  if (partition == nullptr || !KeysIn(*partition, client_.db).HasSlot(key.slot)) return;
+  const data::Object* const object = KeysIn(*partition, client_.db).Find(key);
+  const data::Collection* const collection = object == nullptr ? nullptr : object->collection();
+  const data::ElementTable* const table =
+      collection == nullptr ? nullptr : collection->element_table();
+  if (table != nullptr && table->size() >= kManyKeys) table->Prefetch({elements.data(), count});
 }
 
 void LookAhead::PrefetchReceipts() const {

@@ -53,6 +53,8 @@ class LookAhead {
 
   // Sets `simple` and `key`. `previous`: the request in front of it, if that is simple.
   void Examine(Parsed* request, const Parsed* previous) const;
+  // For requests with the same key, which may be that of a large hash, set or sorted set.
+  void PrefetchElements(const CoreState& core, std::span<const Parsed> requests) const;
   void PrefetchReceipts() const;
 
   const Client& client_;

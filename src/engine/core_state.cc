@@ -326,7 +326,9 @@ void CoreState::CommandDone(const Request& request, const Caller& caller, int64_
     if (!caller.error_counted) stats_.CountError(reply.substr(1, reply.find('\r') - 1));
   }
   const int64_t us = ns / 1000;
-  NoteLatency(request.command->has(kFast) ? "fast-command" : "command", ns);
+  if (config_.latency_monitor_threshold_ms != 0) {
+    NoteLatency(request.command->has(kFast) ? "fast-command" : "command", ns);
+  }
   if (config_.slowlog_slower_than_us < 0 || us < config_.slowlog_slower_than_us ||
       request.command->has(kSkipSlowlog)) {
     return;

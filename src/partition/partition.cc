@@ -136,9 +136,9 @@ std::string_view Partition::WhyRefused(std::span<const Request> requests, const 
   return IsLatched(requests, local_txn != nullptr) ? kLatchedTooLong : std::string_view();
 }
 
-void Partition::BoundReplies(size_t begin, resp::Writer* writer, Outcome* outcome) {
+inline void Partition::BoundReplies(size_t begin, resp::Writer* writer, Outcome* outcome) {
   std::string* out = writer->out();
-  if (outcome->reply_bytes > host_->config().MostReplyBytes()) {
+  if (outcome->reply_bytes != 0 && outcome->reply_bytes > host_->config().MostReplyBytes()) {
     out->resize(begin);
     out->shrink_to_fit();
     writer->Error(kReplyTooLong);
@@ -184,7 +184,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   }
   BoundReplies(begin, &writer, outcome);
   outcome->leaves_value = context.leaves_value_;
-  context.PassOnKeyEvents();
+  if (!context.key_events_.empty()) context.PassOnKeyEvents();
   LocalTxn* const txn = outcome->local_txn;  // a script may have begun one just now
   if (txn != nullptr) txn->NoteSeen(context.partition_, context.gate_index());
   // A script that reads at all may have read whatever it has declared.

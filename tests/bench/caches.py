@@ -72,20 +72,24 @@ def in_memory(options: argparse.Namespace) -> None:
             print(f"{test:6}{pipeline:4}{rate:13.0f}{ratio:8.2f}{cpu:8.2f}", flush=True)
 
 
-def hit_rate_of(port: int, keys: int, batches: int) -> float:
+def hit_rate_of(port: int, keys: int, batches: int, has_tags: bool) -> float:
     """Of the second half of a Zipf load that writes what it misses.
 
     Each batch takes 10 ms, as recency goes by the clock. Values have 100 to 2000 bytes: with one size, the result would depend on
-    which side of an allocator's size class it falls.
+    which side of an allocator's size class it falls. With tags, a hundred keys of about the same popularity share a slot.
     """
+
+    def key_of(name: int) -> str:
+        return f"{{{name // 100}}}{name}" if has_tags else str(name)
+
     weights = list(itertools.accumulate(1 / rank for rank in range(1, keys + 1)))
     draws, hits = random.Random(1), []
     with Client(port) as c:
         for _ in range(batches):
             until = time.monotonic() + 0.01
             names = draws.choices(range(keys), cum_weights=weights, k=200)
-            misses = [name for name, value in zip(names, c.pipeline([("GET", name) for name in names])) if value is None]
-            c.pipeline([("SET", name, b"p" * (100 + name * 7919 % 1900)) for name in misses])
+            misses = [name for name, value in zip(names, c.pipeline([("GET", key_of(name)) for name in names])) if value is None]
+            c.pipeline([("SET", key_of(name), b"p" * (100 + name * 7919 % 1900)) for name in misses])
             hits.append(1 - len(misses) / len(names))
             time.sleep(max(0, until - time.monotonic()))
     return statistics.mean(hits[batches // 2 :])
@@ -100,8 +104,11 @@ def hit_rates(options: argparse.Namespace) -> None:
         peer: (make_peer, *NO_FILE, *limited(30)),
     }
     for name, setup in setups.items():
-        with running(*setup) as server:
-            print(f"{name:32}{hit_rate_of(server.port, 300_000, 4 if options.smoke else 3000):7.1%}", flush=True)
+        rates = []
+        for has_tags in (False, True):
+            with running(*setup) as server:
+                rates.append(hit_rate_of(server.port, 300_000, 4 if options.smoke else 3000, has_tags))
+        print(f"{name:32}{rates[0]:7.1%}{rates[1]:7.1%} with hash tags", flush=True)
 
 
 def rolling_restart(options: argparse.Namespace) -> None:

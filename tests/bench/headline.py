@@ -6,15 +6,38 @@ import os
 import statistics
 import subprocess
 import time
+from typing import NamedTuple
 
 from servers import KEYS, ROOT, VALUE_BYTES, Server, benchmark_rate, median_ratio
 
 PEERS = (("redis-server", "8.8"), ("valkey-server", "9.1"))
-ROWS = (("set", 1), ("set", 16), ("hset", 16), ("lpush", 16), ("get", 1), ("get", 16))
 CLIENTS = 50
 LEAST_S = 5
 REST_S = 15
 MB = 1 << 20
+USER_RULES = (b"on", b">secret", b"~session:*", b"~key:*", b"+@read", b"+@write", b"+@connection", b"+config|get")
+
+
+class Row(NamedTuple):
+    name: str  # for --commands
+    test: str  # of redis-benchmark
+    pipeline: int
+    value_bytes: int = VALUE_BYTES
+    has_rules: bool = False  # the clients log in as a user with USER_RULES
+    flags: tuple[str, ...] = ()  # of Holdfast
+
+
+ROWS = (
+    Row("set", "set", 1),
+    Row("set", "set", 16),
+    Row("set-1kb", "set", 16, value_bytes=1024),
+    Row("hset", "hset", 16),
+    Row("lpush", "lpush", 16),
+    Row("get", "get", 1),
+    Row("get", "get", 16),
+    Row("get-user", "get", 16, has_rules=True),
+    Row("get-cores", "get", 16, flags=("--cores", "2", "--partitions", "8")),
+)
 
 
 def builds(options):
@@ -54,28 +77,32 @@ def rest(server, seconds):
             busy_at = time.monotonic()
 
 
-def measure(make, test, pipeline, smoke):
-    """Of a new server: requests a second, CPU microseconds for each, resident MB at the end of the load."""
-    with running(make) as server:
-        if test in ("set", "get"):
-            server.fill(1000 if smoke else KEYS)
-        rest(server, 0 if smoke or test != "get" else 2.5)
+def measure(make, row, smoke):
+    """Of a new server: requests a second, CPU microseconds for each, and the peak of resident MB."""
+    is_read = row.test == "get"
+    with running(make, *(row.flags if make.args[0] == "holdfast" else ())) as server:
+        if row.test in ("set", "get"):
+            server.fill(1000 if smoke else KEYS, row.value_bytes)
+        load = ["-t", row.test, "-r", str(KEYS), "-d", str(row.value_bytes)]
+        if row.has_rules:
+            server.command(b"ACL", b"SETUSER", b"app", *USER_RULES)
+            load += ["--user", "app", "-a", "secret"]
+        rest(server, 2.5 if is_read and not smoke else 0)
         before = server.cpu_s()
-        requests, done, took = 2000 * pipeline, 0, 0.0
+        requests, done, took = 2000 * row.pipeline, 0, 0.0
         # The first, short load tells how many requests fill the time.
         while done == 0 or (took < LEAST_S and not smoke):
-            took += requests / benchmark_rate(server.port, requests, CLIENTS, pipeline, "-t", test, "-r", str(KEYS), "-d", str(VALUE_BYTES))
+            took += requests / benchmark_rate(server.port, requests, CLIENTS, row.pipeline, *load)
             done += requests
             requests = int(done / took * (LEAST_S + 0.5 - took))
-        resident = server.rss_bytes()
-        rest(server, 0 if smoke or test == "get" else 2.5)
-        return done / took, (server.cpu_s() - before) / done * 1e6, resident / MB
+        rest(server, 0 if smoke or is_read else 2.5)
+        return done / took, (server.cpu_s() - before) / done * 1e6, server.peak_bytes() / MB
 
 
 def print_rows(title, results, others):
     """`results`: by name, a tuple of figures for each run. A line has their medians, and their ratios to each peer's."""
     for name, runs in results.items():
-        line = f"{title:12}" + "".join(f"{statistics.median(column):11.1f}" for column in zip(*runs))
+        line = f"{title:15}" + "".join(f"{statistics.median(column):11.2f}" for column in zip(*runs))
         for peer in others:
             line += "  |" + "".join(f"{median_ratio(*pair):6.2f}" for pair in zip(zip(*runs), zip(*results[peer])))
         print(f"{line}  {name}", flush=True)
@@ -83,15 +110,15 @@ def print_rows(title, results, others):
 
 def headline(options):
     others = peers(options)
-    print(f"requests a second, CPU microseconds for each, resident MB | the same to {' | to '.join(others)}")
-    for test, pipeline in ROWS:
-        if options.commands and test not in options.commands.lower().split(","):
+    print(f"requests a second, CPU microseconds for each, peak MB | the same to {' | to '.join(others)}")
+    for row in ROWS:
+        if options.commands and row.name not in options.commands.lower().split(","):
             continue
         results = {}
         for _ in range(options.repeat):
             for name, make in {**builds(options), **others}.items():
-                results.setdefault(name, []).append(measure(make, test, pipeline, options.smoke))
-        print_rows(f"{test} P={pipeline}", results, others)
+                results.setdefault(name, []).append(measure(make, row, options.smoke))
+        print_rows(f"{row.name} P={row.pipeline}", results, others)
 
 
 def memory_and_restart(options):

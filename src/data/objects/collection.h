@@ -48,6 +48,8 @@ struct CollectionOptions {
   const EncodingLimits& Limits() const;
 };
 
+class ElementTable;
+
 class Collection {
  public:
   virtual ~Collection() = default;
@@ -79,6 +81,8 @@ class Collection {
   // False when there is no such element.
   virtual bool Delete(std::string_view element) = 0;
   virtual bool Contains(std::string_view element) const = 0;
+  // The hash table in which it looks its elements up; null if it has none.
+  virtual const ElementTable* element_table() const { return nullptr; }
   // Visits the elements in an order that stays the same while nothing changes.
   virtual void ForEach(
       const std::function<void(std::string_view element, std::string_view value)>& visit) const = 0;

@@ -1,11 +1,19 @@
 #include "data/objects/element_table.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include "base/hash.h"
 
 namespace holdfast::data {
 
 HashedKey ElementTable::Hashed(std::string_view key) const {
   return {key, Hash64(key, table_.seed()), 0};
+}
+
+void ElementTable::Prefetch(std::span<const std::string_view> keys) const {
+  absl::InlinedVector<HashedKey, 16> hashed;
+  for (const std::string_view key : keys) hashed.push_back(Hashed(key));
+  table_.Prefetch({hashed.data(), hashed.size()});
 }
 
 const Element* ElementTable::Put(std::string_view key, std::string_view value) {

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 
 #include "base/rng.h"
@@ -25,6 +26,8 @@ class ElementTable {
 
   // nullptr when there is none. Valid until the next change.
   const Element* Find(std::string_view key) const { return table_.Find(Hashed(key)); }
+  // See BasicTable::Prefetch.
+  void Prefetch(std::span<const std::string_view> keys) const;
   // Adds the element or replaces its value. An element whose value stays as long as it was stays
   // where it is.
   const Element* Put(std::string_view key, std::string_view value);

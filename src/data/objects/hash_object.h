@@ -36,6 +36,7 @@ class HashObject final : public Collection {
   }
   bool Delete(std::string_view field) override;
   bool Contains(std::string_view field) const override { return Find(field).has_value(); }
+  const ElementTable* element_table() const override { return table(); }
   void ForEach(const std::function<void(std::string_view field, std::string_view value)>& visit)
       const override;
 

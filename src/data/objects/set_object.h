@@ -41,6 +41,7 @@ class SetObject final : public Collection {
   }
   bool Delete(std::string_view member) override;
   bool Contains(std::string_view member) const override;
+  const ElementTable* element_table() const override { return table(); }
   void ForEach(const std::function<void(std::string_view member, std::string_view value)>& visit)
       const override;
 

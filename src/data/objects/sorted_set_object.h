@@ -44,6 +44,9 @@ class SortedSetObject final : public Collection {
            const CollectionOptions& options) override;
   bool Delete(std::string_view member) override;
   bool Contains(std::string_view member) const override { return Score(member).has_value(); }
+  const ElementTable* element_table() const override {
+    return large() == nullptr ? nullptr : &large()->table;
+  }
   void ForEach(const std::function<void(std::string_view member, std::string_view score)>& visit)
       const override;
 

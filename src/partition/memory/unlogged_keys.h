@@ -39,6 +39,7 @@ class UnloggedKeys {
     }
   }
   void Clear() {
+    if (keys_.empty() && growth_ == 0) return;
     const bool is_large = bytes() > kKeptBytes;
     names_.clear();
     keys_.clear();

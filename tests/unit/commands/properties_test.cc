@@ -258,18 +258,22 @@ TEST_CASE("properties of a request that depend on its arguments") {
 }
 
 TEST_CASE("a request that has one key first has no other") {
-  const std::string_view words[] = {"1", "k", "*", "SESSION", "STORE", "STOREDIST", "STREAMS", "GET"};
+  const std::string_view words[] = {"1",     "k",         "*",       "SESSION",
+                                    "STORE", "STOREDIST", "STREAMS", "GET"};
   Rng rng(1);
   size_t with_one_key = 0;
   for (const Command& command : commands::Table().commands()) {
     for (int i = 0; i < 300; ++i) {
       std::vector<std::string_view> args{command.name};
-      for (uint64_t n = rng.Below(8); n > 0; --n) args.push_back(words[rng.Below(std::size(words))]);
+      for (uint64_t n = rng.Below(8); n > 0; --n)
+        args.push_back(words[rng.Below(std::size(words))]);
       if (!HasOneKeyFirst(command, args)) continue;
       ++with_one_key;
       std::vector<int> positions;
-      const bool has_only_that = FindKeys(command, args, &positions) && positions == std::vector{1} && !UsesOtherKeys(command, args);
-      if (!has_only_that) FAIL(absl::StrJoin(args, " "));
+      const bool has_only_that = FindKeys(command, args, &positions) &&
+                                 positions == std::vector{1} && !UsesOtherKeys(command, args);
+      if (!has_only_that)
+        FAIL(absl::StrJoin(std::vector<std::string>(args.begin(), args.end()), " "));
     }
   }
   CHECK(with_one_key > 10'000);
