@@ -121,8 +121,15 @@ CAUTION := $(if $(QUICK),-w,$(HARDEN_$(MODE)))
 CXXFLAGS := -std=c++20 $(OPTIMIZE) $(CAUTION) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
             $(SANITIZE)$(PASS_$(TUNING_PASS))
 LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
-# LevelDB is linked statically, too, for src/storage/store/level_checksum.h.
+# LevelDB is linked statically, too, for src/storage/store/level_checksum.h and level_table.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
+# With a LevelDB that lacks this internal function, all batches go through its log.
+BUILD_TABLE := _ZN7leveldb10BuildTableERKNSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEEPNS_3EnvERKNS_7OptionsEPNS_10TableCacheEPNS_8IteratorEPNS_12FileMetaDataE
+ifneq ($(shell nm "$$($(COMPILER) -print-file-name=libleveldb.a 2>/dev/null)" 2>/dev/null | grep ' T $(BUILD_TABLE)$$'),)
+  LEVELDB_LIBS += -Xlinker --wrap=$(BUILD_TABLE)
+else
+  CPPFLAGS += -DHOLDFAST_NO_BUILD_TABLE
+endif
 # A sanitizer brings its own allocator.
 LIBS := $(LEVELDB_LIBS) -lhttp_parser -lroaring -lstemmer $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
 

@@ -161,6 +161,7 @@ struct Config {
   bool io_uring = true;
   int64_t flush_interval_ms = 0;
   uint64_t flush_max_bytes = 0;
+  uint64_t flush_table_bytes = 0;
   uint64_t persist_queue_limit_bytes = 0;
   uint64_t wal_segment_bytes = 0;
   uint64_t disk_reserve_bytes = 0;

@@ -24,6 +24,8 @@ MemoryBudget BudgetOf(const Config& config, uint64_t cores, uint64_t partitions)
   MemoryBudget budget{.undurable = kMostUndurableBytes,
                       .queue = config.persist_queue_limit_bytes,
                       .batch = data::kMaxBatchBytes,
+                      .table = data::kMaxTableBytes,
+                      .folded = data::kMaxTableBytes,
                       .block_cache = storage::LevelStoreOptions().block_cache_bytes,
                       .retained_log = config.cluster_log_retention_bytes};
   if (config.maxmemory_bytes == 0) return budget;
@@ -38,6 +40,9 @@ MemoryBudget BudgetOf(const Config& config, uint64_t cores, uint64_t partitions)
   if (budget.queue == defaults.persist_queue_limit_bytes) lower(&budget.queue, 3 * eighth);
   budget.write_buffers = std::max(3 * eighth, kLeastShare);
   lower(&budget.batch, eighth);
+  lower(&budget.table, 3 * eighth);
+  // The queue has its share whether entries are freed or not, so copies would come on top.
+  budget.folded = 0;
   lower(&budget.block_cache, eighth);
   if (budget.retained_log == defaults.cluster_log_retention_bytes) {
     lower(&budget.retained_log, maxmemory / 10 / partitions);

@@ -13,7 +13,8 @@ wait_exit() or allow_exit(). A test that provokes a fault declares it by expect_
 What can't be tested on this machine is left out by skip() or skip_part(), and is counted apart.
 
 With $HOLDFAST_PARTITIONS=16 servers have so many partitions on two cores, with $HOLDFAST_CORES=4 so many
-cores and partitions, unless the test says otherwise: nothing may depend on these numbers.
+cores and partitions, unless the test says otherwise: nothing may depend on these numbers. With $HOLDFAST_TABLES=yes
+every batch of the persister becomes a table.
 
 $HOLDFAST may name a redis-server, to see whether a test says the truth about Redis; options that only
 Holdfast has are left out then.
@@ -44,6 +45,7 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 BINARY = str(Path(os.environ.get("HOLDFAST", ROOT / "build/holdfast")).absolute())
 IS_REDIS = Path(BINARY).name.startswith("redis-server")
 SIZES = {name: os.environ[f"HOLDFAST_{name.upper()}"] for name in ("partitions", "cores") if f"HOLDFAST_{name.upper()}" in os.environ}
+TABLES = {"flush_table_bytes": 1} if os.environ.get("HOLDFAST_TABLES") == "yes" else {}
 # A sanitizer makes the server several times slower: for counts, and for times that are its options.
 SANITIZER = next((name for name in ("asan", "tsan", "ubsan") if f"/{name}/" in BINARY), None)
 SLOWNESS = 6 if SANITIZER else 1
@@ -207,7 +209,7 @@ class Server:
             self.start()
 
     def command(self, **changes) -> list[str]:
-        options = {"bind": "127.0.0.1", **self.options, **changes}
+        options = {"bind": "127.0.0.1", **TABLES, **self.options, **changes}
         if SIZES and not {"partitions", "cores", "config"} & set(options):
             options |= {"cores": 2, **SIZES}
         words = [self.binary, "--port", str(self.port), "--dir", str(self.directory)]

@@ -389,7 +389,7 @@ def of_three_damaged_copies_one_goes_on_serving():
 
 @test
 def a_scrub_writes_a_damaged_log_of_leveldb_again():
-    server = Server(partitions=1)
+    server = Server(partitions=1, flush_table_bytes=0)
     fill(server)
     check(server)
     rot(store(server), "*.log")

@@ -13,6 +13,7 @@ enum class Mutant : uint8_t {
   kNoSync,            // frames are written but not synced
   kTruncateTooFar,    // log segments go although the store lacks their entries
   kStoreNotSynced,    // the log is truncated by an applied index that is not synced
+  kFoldedAsStored,    // the log is truncated by what is only folded
   kAppliedApart,      // the applied index is written in a batch of its own, before the data
   kCollectByMemory,   // records are collected that are dead in memory but not in the store
 

@@ -405,6 +405,8 @@ bool Node::PersistStep(Rng* rng) {
   } else if (slot.rebuild.has_value() &&
              (slot.jobs.empty() || mutant_ == Mutant::kRebuiltTooEarly)) {
     ReadForRebuild(&slot);
+  } else if (!slot.jobs.empty() && options_.folds && rng->Chance(1, 2)) {
+    FoldJobs(number, rng);
   } else if (!slot.jobs.empty()) {
     WriteJobs(number, rng);
   } else {
@@ -440,14 +442,36 @@ void Node::LoadValues(engine::Partition* partition, engine::ValueRequest request
   slots_[partition->id()].wanted.push_back(std::move(request));
 }
 
+data::PersistJob Node::TakeJobs(Slot* slot, Rng* rng) {
+  uint64_t further = rng->Below(slot->jobs.size());
+  data::PersistJob job = std::move(slot->jobs.front());
+  slot->jobs.pop_front();
+  for (; further > 0; --further) {
+    data::AppendJob(&job, std::move(slot->jobs.front()));
+    slot->jobs.pop_front();
+  }
+  return job;
+}
+
+void Node::FoldJobs(uint32_t number, Rng* rng) {
+  Slot& slot = slots_[number];
+  data::PersistJob job = TakeJobs(&slot, rng);
+  if (const Status folded = data::FoldEntries(slot.store.get(), &job); !folded.ok()) {
+    CHECK_MSG(folded.code() != Code::kCorruption || mutant_ != Mutant::kNone,
+              folded.message().c_str());
+    dead_ = true;
+    return;
+  }
+  const uint64_t index = job.folded.last_index;
+  slot.jobs.push_front(std::move(job));
+  if (index == 0) return;
+  slot.partition->replica()->Compact(index);
+  if (mutant_ == Mutant::kFoldedAsStored) log_->RemoveObsolete({{number, index}});
+}
+
 void Node::WriteJobs(uint32_t number, Rng* rng) {
   Slot& slot = slots_[number];
-  // Any number of jobs may be written as one.
-  data::PersistJob job;
-  for (uint64_t n = 1 + rng->Below(slot.jobs.size()); n > 0; --n) {
-    data::AppendJob(&job, std::move(slot.jobs.front()));
-    slot.jobs.pop_front();
-  }
+  data::PersistJob job = TakeJobs(&slot, rng);
   storage::Store* store = slot.store.get();
   if (mutant_ == Mutant::kAppliedApart) {
     storage::StoreBatch applied;
@@ -457,6 +481,7 @@ void Node::WriteJobs(uint32_t number, Rng* rng) {
   const bool sync = mutant_ != Mutant::kStoreNotSynced && mutant_ != Mutant::kAppliedApart;
   data::PersistStats stats;
   job.piece_bytes = options_.piece_bytes;
+  job.table_bytes = options_.folds && sync ? 1 : 0;
   if (const Status written = data::PersistEntries(store, job, sync, &stats); !written.ok()) {
     // Stores fail here, but they aren't damaged: the node would end of this after every start.
     CHECK_MSG(written.code() != Code::kCorruption || mutant_ != Mutant::kNone,
@@ -582,7 +607,9 @@ raft::NodeId Node::LeaderOf(uint32_t partition) const {
 
 void Node::SendSnapshot(engine::Partition* partition, raft::NodeId peer) {
   CHECK(snapshots_ != nullptr);
-  if (!Inherits(partition->id())) return snapshots_->Send(partition, peer);
+  const uint64_t forgotten = partition->replica()->group().first_index() - 1;
+  const bool is_ready = !Inherits(partition->id()) && slots_[partition->id()].stored >= forgotten;
+  if (is_ready) return snapshots_->Send(partition, peer);
   options_.surroundings->After(
       kPutOffUs, [id = partition->id(), peer, term = partition->replica()->term()](Node* node) {
         if (node->snapshots()->IsNeeded(id, peer, term))

@@ -132,6 +132,8 @@ struct NodeOptions {
   // Commands give way after each element.
   bool gives_way = false;
   size_t piece_bytes = 0;  // see data::PersistJob
+  // Entries are folded before they are written, and all batches are written as tables.
+  bool folds = false;
   // It serves transactions over several partitions, and hands those that it leads to the leader of
   // the first one, since one node has to lead them all.
   bool spreads = false;
@@ -354,6 +356,9 @@ class Node final : public engine::PartitionHost {
   void PlaceLeaders();
   void PublishStanding(const engine::Partition& of);
   bool KeepsOldTerm(const engine::Partition& of);  // for Mutant::kTermPublishedLate
+  // Any number of the first jobs, as one.
+  static data::PersistJob TakeJobs(Slot* slot, Rng* rng);
+  void FoldJobs(uint32_t number, Rng* rng);
   void WriteJobs(uint32_t number, Rng* rng);
   void ReadForRebuild(Slot* slot);
   // Whether there was something to do.

@@ -68,6 +68,7 @@ constexpr MutantRow kMutants[] = {
     {&kSingle, "no-sync", Mutant::kNoSync},
     {&kSingle, "truncate-too-far", Mutant::kTruncateTooFar},
     {&kSingle, "store-not-synced", Mutant::kStoreNotSynced},
+    {&kSingle, "folded-as-stored", Mutant::kFoldedAsStored},
     {&kSingle, "applied-apart", Mutant::kAppliedApart},
     {&kSingle, "collect-by-memory", Mutant::kCollectByMemory},
     {&kGroups, "ack-before-durable", Mutant::kAckBeforeDurable, 5},

@@ -334,6 +334,7 @@ World::World(uint64_t seed, Mutant mutant)
   options.drops_values = seed % 3 == 1;
   options.gives_way = seed % 4 == 1;
   options.piece_bytes = seed % 2 == 0 ? 2 : 0;  // most values are longer than a few of them
+  options.folds = seed % 13 >= 9;
   if (!rng_.Chance(1, 2)) snapshot_rate_ = 50'000;
   raft::Membership founding;
   for (raft::NodeId id = 1; id <= founders_; ++id) founding.voters.push_back(id);

@@ -87,7 +87,7 @@ Pending* Coalescer::Touch(uint32_t hash, std::string_view record_key, uint32_t d
   *fresh = place == records_.size();
   if (*fresh) {
     records_.emplace_back();
-    records_.back().record_key = record_key;
+    records_.back().record_key = is_folding_ ? Keep(record_key) : record_key;
     records_.back().database = database;
     memory_bytes_ += kRecordBytes + record_key.size();
   }
@@ -112,18 +112,54 @@ void Coalescer::CarryOut() {
     Pending* pending = Touch(change.hash, change.record_key, change.database, &fresh);
     if (change.collection == 0) {
       // The key that stands beside the value: both are read when the batch is built.
-      pending->record_key = change.record_key;
+      if (!is_folding_) pending->record_key = change.record_key;
     } else if (fresh) {
-      pending->record_key = Keep(change.record_key);
+      if (!is_folding_) pending->record_key = Keep(change.record_key);
       pending->collection = change.collection;
       pending->is_new = change.is_new;
     }
-    memory_bytes_ += change.record.size() - pending->record.size();
-    pending->record = change.record;
     pending->merged.reset();
+    SetRecord(change, pending);
     pending->deleted = change.deleted;
   }
   waiting_count_ = 0;
+}
+
+void Coalescer::SetRecord(const Change& change, Pending* pending) {
+  const size_t size = change.record.size();
+  const bool may_vanish = is_folding_ && !change.is_kept && size > 0;
+  const bool is_copied = may_vanish && size <= kMostCopiedBytes;
+  needs_payload_ |= may_vanish && !is_copied;
+  // Memory of kept_ counts until the batch is written, also when its record has moved on.
+  if (pending->room == 0) memory_bytes_ -= pending->record.size();
+  if (is_folding_ && pending->room > 0 && size <= pending->room) {
+    char* const place = const_cast<char*>(pending->record.data());
+    pending->record = {place, change.record.copy(place, size)};
+  } else if (is_copied) {
+    // A record grows by a byte now and then, as its version does.
+    constexpr size_t kRoomToGrow = 4;
+    pending->room = static_cast<uint32_t>(size + kRoomToGrow);
+    char* const place = static_cast<char*>(kept_.allocate(pending->room, /*alignment=*/1));
+    pending->record = {place, change.record.copy(place, size)};
+    memory_bytes_ += pending->room;
+  } else {
+    pending->room = 0;
+    pending->record = change.record;
+    memory_bytes_ += size;
+  }
+}
+
+Status Coalescer::Fold(const SharedBytes& payload) {
+  CHECK(payload != nullptr && waiting_count_ == 0);
+  is_folding_ = true;
+  const Status status = ForEachEffect(*payload, [this](const Effect& effect) {
+    needs_payload_ |= effect.history.id != 0;  // by past_
+    return Add(effect);
+  });
+  CarryOut();
+  is_folding_ = false;
+  if (std::exchange(needs_payload_, false)) held_.push_back(payload);
+  return status;
 }
 
 Status Coalescer::Add(const Effect& effect) {
@@ -131,7 +167,7 @@ Status Coalescer::Add(const Effect& effect) {
   revision_ = std::max(revision_, effect.meta.revision);
   stats_.max_revision = std::max(stats_.max_revision, effect.meta.revision);
   if (effect.kind == EffectKind::kDatabases) {
-    databases_ = effect.value;
+    databases_ = Keep(effect.value);
     return Status::Ok();
   }
   if (effect.database == kReceiptsDatabase) {
@@ -295,8 +331,11 @@ Status Coalescer::Merge(const Effect& effect, Pending* pending, bool fresh) {
 Status Coalescer::Write(const AppliedState& position, const PersistJob& job, bool sync) {
   CarryOut();
   batch_.Clear();
+  piece_bytes_ = job.piece_bytes;
+  const bool is_table = job.table_bytes != 0 && memory_bytes_ >= job.table_bytes;
+  std::vector<storage::StoreChange> sorted;
   RETURN_IF_ERROR(FindPieces());
-  RETURN_IF_ERROR(Build(&batch_));
+  RETURN_IF_ERROR(Build(&batch_, is_table ? &sorted : nullptr));
   RETURN_IF_ERROR(receipts_.Write(store_, &batch_));
   RETURN_IF_ERROR(past_.Write(store_, &batch_));
   if (job.membership != nullptr) batch_.Put(kMembershipRecord, *job.membership);
@@ -309,6 +348,18 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
     batch_.Put(kRevisionRecord, EncodeRevision(revision_));
   }
   batch_.Put(kAppliedRecord, EncodeApplied(position));
+  ++stats_.batches;
+  if (!is_table) {
+    // Before the store makes its copy: the batch has all.
+    StartOver();
+    return store_->Write(batch_, sync);
+  }
+  const Status status = store_->WriteTable(&batch_, sorted);
+  StartOver();
+  return status;
+}
+
+void Coalescer::StartOver() {
   pieces_.clear();
   records_.clear();
   collections_.clear();
@@ -318,9 +369,8 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
   listed_ = 0;
   kept_.release();
   databases_ = {};
+  held_.clear();
   memory_bytes_ = 0;
-  ++stats_.batches;
-  return store_->Write(batch_, sync);
 }
 
 // The store inserts into a skip list, and searches it from the front each time. Neighbours in a row
@@ -444,7 +494,14 @@ Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) 
   return Status::Ok();
 }
 
-Status Coalescer::Build(storage::StoreBatch* batch) {
+bool Coalescer::IsStoredAsItIs(const Pending& pending) const {
+  const bool may_get_pieces =
+      piece_bytes_ > 0 && pending.record.size() > kMaxWholePieces * piece_bytes_;
+  const bool has_pieces = !pieces_.empty() && pieces_.contains(&pending);
+  return pending.merged == nullptr && !may_get_pieces && !has_pieces;
+}
+
+Status Coalescer::Build(storage::StoreBatch* batch, std::vector<storage::StoreChange>* sorted) {
   // Physical numbers are never used again, so a database that is dead at the end of the job was
   // dead ever since its last record in it: what the job did to it doesn't matter.
   DatabaseMap live;
@@ -468,14 +525,21 @@ Status Coalescer::Build(storage::StoreBatch* batch) {
     }
   }
   SortBackwards(order, 0);
+  if (sorted != nullptr) sorted->reserve(order.size());
   for (size_t i = 0; i < order.size(); ++i) {
     // The payloads of a job are larger than any cache.
     if (i + 16 < order.size()) __builtin_prefetch(order[i + 16].pending);
-    if (i + 8 < order.size()) {
+    if (sorted == nullptr && i + 8 < order.size()) {
       __builtin_prefetch(order[i + 8].pending->record_key.data());
       __builtin_prefetch(order[i + 8].pending->record_key.data() + 64);
     }
     const Pending& pending = *order[i].pending;
+    if (sorted != nullptr && IsStoredAsItIs(pending)) {
+      sorted->push_back({pending.record_key, pending.record, pending.deleted});
+      ++(pending.deleted ? stats_.records_deleted : stats_.records_written);
+      stats_.bytes_written += pending.record_key.size() + pending.record.size();
+      continue;
+    }
     if (pending.deleted) {
       DropPieces(pending, /*replaced=*/false, batch);
       batch->Delete(pending.record_key);
@@ -485,6 +549,7 @@ Status Coalescer::Build(storage::StoreBatch* batch) {
     }
     RETURN_IF_ERROR(PutRecord(pending, batch));
   }
+  if (sorted != nullptr) std::ranges::reverse(*sorted);
   return Status::Ok();
 }
 

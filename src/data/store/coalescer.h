@@ -51,6 +51,8 @@ struct Pending {
   uint32_t collection : 30 = 0;
   bool deleted : 1 = false;
   bool is_new : 1 = false;  // the store is known to lack it
+  // The size of the memory at `record` if that is a copy, which the next one may overwrite; else 0.
+  uint32_t room = 0;
 };
 
 // Where each record's Pending stands, by the record's key. Lookups take the hash and the list apart
@@ -91,14 +93,17 @@ class PlaceByKey {
   std::vector<Cell> cells_;  // open addressing, at most half full
 };
 
-// Collects the effects of a job. The views of payloads stay valid as long as the job.
+// Collects the effects of a job.
 class Coalescer {
  public:
-  // `piece_bytes`: see PersistJob.
-  Coalescer(storage::Store* store, size_t piece_bytes)
-      : store_(store), piece_bytes_(piece_bytes), places_(reinterpret_cast<uint64_t>(store)) {}
+  explicit Coalescer(storage::Store* store)
+      : store_(store), places_(reinterpret_cast<uint64_t>(store)) {}
 
+  // REQUIRES: the effect's payload stays until Write.
   Status Add(const Effect& effect);
+  // Adds the effects of a payload that the caller may free. Small records are copied, each into the
+  // place of the one that it replaces. A payload with anything else is held until Write.
+  Status Fold(const SharedBytes& payload);
   // Writes the outcome and the position in one batch, and starts over. Records are sorted by
   // their keys: the same job gives the same batches everywhere.
   // `job`: has the records besides those of keys.
@@ -108,6 +113,7 @@ class Coalescer {
   // rebuilt.
   size_t memory_bytes() const { return memory_bytes_; }
   const PersistStats& stats() const { return stats_; }
+  const storage::Store* store() const { return store_; }
 
  private:
   // A whole record, or its deletion, that waits until the memory it needs is in the cache.
@@ -118,6 +124,7 @@ class Coalescer {
     bool deleted = false;
     uint32_t collection = 0;  // see Pending; then record_key is in waiting_keys_
     bool is_new = false;
+    bool is_kept = false;  // `record` is in kept_ already
     uint32_t hash = 0;
   };
   // A collection that the batch changes.
@@ -139,7 +146,11 @@ class Coalescer {
   // that.
   static constexpr size_t kRecordBytes = 32;
 
+  // A larger record costs more to copy than its payload costs to hold.
+  static constexpr size_t kMostCopiedBytes = 4096;
+
   void CarryOut();
+  void SetRecord(const Change& change, Pending* pending);
   void Add(const Change& change);
   // ---- Collections (coalescer_collections.cc).
   // See Pending::collection.
@@ -164,7 +175,11 @@ class Coalescer {
   // Changes the pieces that a patch touches, which go with the batch. False when that isn't worth
   // it: then the value is read, and gets new ones.
   Result<bool> PatchPieces(const Effect& effect, const Pending& pending, Merged* merged);
-  Status Build(storage::StoreBatch* batch);
+  // Records that are stored just as they are go to `sorted` instead of the batch, unless it is
+  // null.
+  Status Build(storage::StoreBatch* batch, std::vector<storage::StoreChange>* sorted);
+  bool IsStoredAsItIs(const Pending& pending) const;
+  void StartOver();
   Status PutRecord(const Pending& pending, storage::StoreBatch* batch);
   Status PutInPieces(std::string_view record_key, const Meta& meta, std::string_view value,
                      storage::StoreBatch* batch);
@@ -177,7 +192,10 @@ class Coalescer {
   const std::vector<uint32_t>& ElementsOf(const std::string& prefix);
 
   storage::Store* store_;
-  size_t piece_bytes_;
+  size_t piece_bytes_ = 0;  // of the job that is being written
+  bool is_folding_ = false;
+  bool needs_payload_ = false;     // a view of the payload that is being folded has been kept
+  std::vector<SharedBytes> held_;  // such payloads
   std::vector<Pending> records_;
   PlaceByKey places_;
   std::array<Change, 16> waiting_{};
@@ -191,7 +209,7 @@ class Coalescer {
   size_t listed_ = 0;
   // While a batch is built: the generations of the pieces that the store has of values in records_.
   absl::flat_hash_map<const Pending*, uint64_t> pieces_;
-  // Keys and values that no payload contains as they are.
+  // Keys and values that no payload contains as they are, or whose payloads were folded.
   std::pmr::monotonic_buffer_resource kept_;
   storage::StoreBatch batch_;  // of Write: it grows once in a job
   ReceiptBlocks receipts_;

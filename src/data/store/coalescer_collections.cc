@@ -50,7 +50,10 @@ void Coalescer::AddHead(const Effect& effect, Changed* collection) {
   }
   effect.value.copy(std::copy(meta, meta_end, head.data()), effect.value.size());
   collection->size = SizeAfter(effect);
-  Add(Change{effect.record_key, {head.data(), size}, effect.database});
+  Add(Change{.record_key = effect.record_key,
+             .record = {head.data(), size},
+             .database = effect.database,
+             .is_kept = true});
 }
 
 Status Coalescer::AddElements(const Effect& effect) {
@@ -74,6 +77,7 @@ Status Coalescer::AddElements(const Effect& effect) {
       collection.has_expiries = true;
       change.deleted = *one.expire_at_ms == 0;
       change.is_new = collection.is_new;
+      change.is_kept = true;
       if (!change.deleted) change.record = Keep(EncodeExpiry(*one.expire_at_ms));
     } else {
       AppendElementPrefix(&key, effect.slot, effect.database, effect.meta.created);

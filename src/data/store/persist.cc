@@ -81,6 +81,7 @@ Status DecodeAhead(std::string_view bytes, int64_t* ms) {
 }
 
 void AppendJob(PersistJob* job, PersistJob next) {
+  CHECK(next.folded.changes == nullptr);
   job->bytes += next.bytes;
   job->load += next.load;
   job->applied_index = next.applied_index;
@@ -93,7 +94,10 @@ void AppendJob(PersistJob* job, PersistJob next) {
 
 PersistJob TakeUpTo(PersistJob* job, const AppliedState& at) {
   CHECK(at.index <= job->applied_index && job->positions.size() == job->payloads.size());
+  CHECK_MSG(at.index >= job->folded.last_index, "folded entries can't be told apart");
   PersistJob taken;
+  taken.folded = std::exchange(job->folded, {});
+  taken.bytes = taken.folded.payload_bytes;
   size_t count = 0;
   while (count < job->positions.size() && job->positions[count].index <= at.index) {
     taken.bytes += job->payloads[count++]->size();
@@ -114,10 +118,31 @@ PersistJob TakeUpTo(PersistJob* job, const AppliedState& at) {
   return taken;
 }
 
+Status FoldEntries(storage::Store* store, PersistJob* job) {
+  CHECK(job->positions.size() == job->payloads.size());
+  FoldedEntries& folded = job->folded;
+  if (folded.changes == nullptr) folded.changes = std::make_shared<Coalescer>(store);
+  CHECK_MSG(folded.changes->store() == store, "entries are folded for another store");
+  size_t count = 0;
+  for (; count < job->payloads.size() && folded.batch_bytes < job->batch_bytes; ++count) {
+    RETURN_IF_ERROR(folded.changes->Fold(job->payloads[count]));
+    folded.last_index = job->positions[count].index;
+    folded.payload_bytes += job->payloads[count]->size();
+    folded.batch_bytes = folded.changes->memory_bytes();
+  }
+  const auto end = static_cast<ptrdiff_t>(count);
+  job->payloads.erase(job->payloads.begin(), job->payloads.begin() + end);
+  job->positions.erase(job->positions.begin(), job->positions.begin() + end);
+  return Status::Ok();
+}
+
 Status PersistEntries(storage::Store* store, const PersistJob& job, bool sync,
                       PersistStats* stats) {
   CHECK(job.positions.empty() || job.positions.size() == job.payloads.size());
-  Coalescer coalescer(store, job.piece_bytes);
+  std::optional<Coalescer> fresh;
+  Coalescer& coalescer = job.folded.changes != nullptr ? *job.folded.changes : fresh.emplace(store);
+  CHECK_MSG(coalescer.store() == store && coalescer.stats().batches == 0,
+            "folded entries are written to another store, or twice");
   for (size_t i = 0; i < job.payloads.size(); ++i) {
     CHECK(job.payloads[i] != nullptr);
     RETURN_IF_ERROR(ForEachEffect(

@@ -37,14 +37,30 @@ struct AppliedState {
 // times its effect, and the store takes a batch as a whole, however small its buffer is.
 inline constexpr size_t kMaxBatchBytes = size_t{16} << 20;
 
+// The same for a batch that becomes a table. Tables that are smaller than the store's buffer would
+// mean more compactions.
+inline constexpr size_t kMaxTableBytes = size_t{32} << 20;
+
+class Coalescer;
+
+// The first entries of a job, of which FoldEntries has kept only the outcome.
+struct FoldedEntries {
+  std::shared_ptr<Coalescer> changes;  // null: there are none
+  uint64_t last_index = 0;
+  size_t payload_bytes = 0;
+  size_t batch_bytes = 0;  // what they count for PersistJob::batch_bytes
+};
+
 // What is handed to the persister thread at once.
 struct PersistJob {
+  FoldedEntries folded;
   // Payloads of committed data entries, in log order: all of those above the index that the store
-  // has applied, up to and including applied_index. Entries without effects are left out.
+  // has applied and above `folded`, up to and including applied_index. Entries without effects are
+  // left out.
   std::vector<SharedBytes> payloads;
   uint64_t applied_index = 0;
   uint64_t applied_term = 0;
-  size_t bytes = 0;  // of all payloads
+  size_t bytes = 0;  // of all payloads, folded ones included
   size_t load = 0;   // what they count for the bound of the queue
   // The payload of the last configuration entry up to applied_index, if one is among them. It is
   // stored with every applied index of the job (P30). Stored with an earlier index it is too new,
@@ -57,6 +73,8 @@ struct PersistJob {
   // `batch_bytes` of memory is written in several batches.
   std::vector<AppliedState> positions;
   size_t batch_bytes = kMaxBatchBytes;
+  // A batch of this size or more is written by Store::WriteTable; 0: none is.
+  size_t table_bytes = 0;
   // Strings of several times this size are stored in pieces of it (value_pieces.h); 0: none are.
   // Older releases can't read that.
   size_t piece_bytes = 0;
@@ -76,16 +94,25 @@ struct PersistStats {
   uint64_t max_revision = 0;     // of any effect
 };
 
-// Adds what follows `job` immediately.
+// Adds what follows `job` immediately. REQUIRES: nothing of `next` is folded.
 void AppendJob(PersistJob* job, PersistJob next);
-// Takes what `job` has up to entry `at` out of it. REQUIRES: at.index <= job->applied_index, and
-// the job has positions.
+// Takes what `job` has up to entry `at` out of it. REQUIRES: the job has positions, and
+// job->folded.last_index <= at.index <= job->applied_index.
 PersistJob TakeUpTo(PersistJob* job, const AppliedState& at);
+
+// Replaces payloads by their outcome, each record once, so that a job which waits grows with the
+// keys that change and not with the log. Stops when the outcome has reached job->batch_bytes.
+//
+// The store's state and applied index stay as they are, and a job that is dropped leaves no more
+// than a crash would. The job is tied to this store from now on: no other job may be written to it
+// first, though collectors may run. Fails as PersistEntries does, and the job is of no use then.
+// REQUIRES: the job has positions, and begins right after what the store has applied.
+Status FoldEntries(storage::Store* store, PersistJob* job);
 
 // Writes the outcome of a job, each record at most once, and the applied index as one batch (or
 // several such batches, see PersistJob::positions); with `sync` it is durable when OK is returned.
-// `stats` may be null. On failure nothing (or only whole earlier batches) was written, or the store
-// is dead and its outcome unknown (store.h):
+// What is folded is used up. `stats` may be null. On failure nothing (or only whole earlier
+// batches) was written, or the store is dead and its outcome unknown (store.h):
 //  - Corruption: a payload can't be read, or changes a part of a record that isn't there.
 //  - Unsupported: a payload of a newer format.
 //  - what Store::Write and Store::Get return.

@@ -74,6 +74,7 @@ void Persister::Add(Partition* partition, data::PersistJob job) {
   data::AppendJob(&slot->pending, std::move(job));
   if (HasMuch(*slot)) WriteAllowed(slot);
   WriteForChangedValues();
+  if (FoldIsDue(*slot)) Fold(slot);
 }
 
 // Of many partitions none may have much by itself, and the core stops reading at the limit.
@@ -149,7 +150,7 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
             "a held store is written up to another entry than its holder has named");
   auto job = std::make_shared<data::PersistJob>(std::move(due));
   job->piece_bytes = piece_bytes();
-  job->batch_bytes = core_->budget().batch;
+  SizeBatches(*slot, job.get());
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;
   ++writing_;
@@ -160,11 +161,67 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
     // P52, P53).
     if (!status.ok()) Fatal("LevelDB write failed, ending: " + status.message());
     job->payloads.clear();
+    job->folded = {};
     if (purge_above != 0 && ResidentBytes() > purge_above) PurgeAllocator();
     core_->PostFromAnyThread([this, slot, job, store_bytes = slot->store->ApproximateBytes("", ""),
                               stats] { Written(slot, *job, store_bytes, stats); });
   });
   CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+void Persister::SizeBatches(const Slot& slot, data::PersistJob* job) const {
+  const MemoryBudget& budget = core_->budget();
+  const uint64_t table_bytes = core_->config().flush_table_bytes;
+  // On a full disk tables wait, while LevelDB's log may use the reserve (storage/fs/disk_room.h).
+  // The store has to go on then, so that the log's files can be removed.
+  const bool makes_tables = table_bytes != 0 && slot.store->TakesTables() && !core_->DiskIsFull();
+  job->batch_bytes = makes_tables ? budget.table : budget.batch;
+  job->table_bytes = makes_tables ? std::min(table_bytes, budget.batch) : 0;
+}
+
+uint64_t Persister::FoldLimit() const {
+  const auto has_keys = [](const auto& slot) { return !slot->partition->is_meta(); };
+  const auto partitions = static_cast<uint64_t>(std::ranges::count_if(slots_, has_keys));
+  return core_->budget().folded / std::max<uint64_t>(partitions, 1);
+}
+
+// A held store and a standby's have to stop at entries that aren't known yet.
+bool Persister::FoldIsDue(const Slot& slot) const {
+  constexpr uint64_t kFoldsInJob = 64;
+  const data::PersistJob& pending = slot.pending;
+  const uint64_t unfolded_bytes = pending.bytes - pending.folded.payload_bytes;
+  if (slot.writing || unfolded_bytes < core_->config().flush_max_bytes / kFoldsInJob) return false;
+  if (slot.hold.has_value() || until_ms_.has_value() || slot.partition->is_meta()) return false;
+  return pending.folded.batch_bytes < FoldLimit();
+}
+
+void Persister::Fold(Slot* slot) {
+  const data::AppliedState end{slot->pending.applied_index, slot->pending.applied_term};
+  auto job = std::make_shared<data::PersistJob>(data::TakeUpTo(&slot->pending, end));
+  job->batch_bytes = FoldLimit();
+  slot->writing = true;
+  ++writing_;
+  const bool posted = thread_.TryPost([this, slot, job] {
+    const Status status = data::FoldEntries(slot->store.get(), job.get());
+    if (!status.ok()) Fatal("LevelDB write failed, ending: " + status.message());
+    core_->PostFromAnyThread([this, slot, job] { Folded(slot, std::move(*job)); });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+void Persister::Folded(Slot* slot, data::PersistJob job) {
+  slot->writing = false;
+  --writing_;
+  data::AppendJob(&job, std::move(slot->pending));
+  slot->pending = std::move(job);
+  // Only memory forgets them. A snapshot has to wait for the store then (Snapshots::Send).
+  slot->partition->replica()->Compact(slot->pending.folded.last_index);
+  // What has found the store busy meanwhile.
+  CheckWaiters();
+  if (HasMuch(*slot) || WriteIsDue(*slot)) WriteAllowed(slot);
+  WriteForChangedValues();
+  Tidy(slot);
+  if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
 }
 
 void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_bytes,
@@ -507,6 +564,14 @@ void Persister::Flush(absl::AnyInvocable<void()> done) {
   waiters_.push_back(std::move(waiter));
   Pump(true);
   CheckWaiters();
+}
+
+void Persister::FlushUpTo(const Partition* partition, uint64_t index,
+                          absl::AnyInvocable<void()> done) {
+  Slot* const slot = Find(partition);
+  CHECK(slot->stored_index < index && index <= slot->pending.applied_index);
+  waiters_.push_back({{{slot, index}}, std::move(done)});
+  Write(slot);
 }
 
 void Persister::CheckWaiters() {

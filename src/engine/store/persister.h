@@ -1,6 +1,10 @@
 // Write-behind of one core: gathers committed entries of its partitions and has the persister
 // thread write them to LevelDB, coalesced, every flush-interval-ms or flush-max-bytes.
 //
+// Meanwhile that thread folds them (data::FoldEntries), and Raft's log in memory lets go of them. A
+// folded entry is still pending in every other respect: it counts for the queue, the store lacks
+// it, and the log's files keep it.
+//
 // Loop thread of the core only. The stores are used by the persister thread alone once the core
 // runs.
 #pragma once
@@ -50,6 +54,9 @@ class Persister {
   void TellCaughtUp();
   // Everything committed so far is written and synced, then `done` runs on the loop thread.
   void Flush(absl::AnyInvocable<void()> done);
+  // The same for one partition's entries up to `index`, which have been added. `done` doesn't run
+  // inside of this call, and also runs if the partition is removed.
+  void FlushUpTo(const Partition* partition, uint64_t index, absl::AnyInvocable<void()> done);
   // For a standby, a few times a second: stores take only entries that were here by `until_ms`
   // (monotonic), also at a shutdown; nullopt ends that. It yields to WriteNow, to any other Flush,
   // and when memory or disk run short.
@@ -229,6 +236,13 @@ class Persister {
   // As Write, but no more than StayBehind allows.
   void WriteAllowed(Slot* slot);
   void WriteJob(Slot* slot, data::PersistJob job);
+  // Sets how large the job's batches are, and which of them become tables.
+  void SizeBatches(const Slot& slot, data::PersistJob* job) const;
+  // The most that a partition's folded entries may take.
+  uint64_t FoldLimit() const;
+  bool FoldIsDue(const Slot& slot) const;
+  void Fold(Slot* slot);
+  void Folded(Slot* slot, data::PersistJob job);
   void ShowIfThere(Slot* slot);
   void ShowNothing(Show show);
   void DropHold(Slot* slot);

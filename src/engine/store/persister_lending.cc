@@ -74,8 +74,8 @@ void Persister::ShowIfThere(Slot* slot) {
   if (slot->writing || slot->hold->show == nullptr || slot->pending.applied_index < at.index)
     return;
   // Another leader may have put another entry there.
-  const bool is_it =
-      slot->stored_index <= at.index && slot->partition->replica()->TermAt(at.index) == at.term;
+  const uint64_t passed = std::max(slot->stored_index, slot->pending.folded.last_index);
+  const bool is_it = passed <= at.index && slot->partition->replica()->TermAt(at.index) == at.term;
   if (is_it && slot->stored_index < at.index) {
     return WriteJob(slot, data::TakeUpTo(&slot->pending, at));
   }

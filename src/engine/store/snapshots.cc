@@ -43,6 +43,14 @@ void Snapshots::Send(Partition* partition, raft::NodeId peer) {
     put_off_[partition->id()][peer] = partition->replica()->term();
     return;
   }
+  // The peer goes on with the log in memory, so the snapshot has to reach that.
+  const uint64_t forgotten = partition->replica()->group().first_index() - 1;
+  if (core_->persister().stored_index(partition) < forgotten) {
+    put_off_[partition->id()][peer] = partition->replica()->term();
+    core_->persister().FlushUpTo(partition, forgotten,
+                                 [this, partition] { SendPutOff(partition); });
+    return;
+  }
   // To a node that has left the group it is no news, unless the store has its removal.
   core_->persister().WriteNow(partition);
   sender_.Start(partition->id(), peer, partition->replica()->term());
@@ -233,6 +241,7 @@ bool Snapshots::Destroy(Partition* partition) {
   const uint32_t id = partition->id();
   if (receiver_.Receives(id) || !core_->persister().AskToLend(partition)) return false;
   sender_.Drop(id);
+  put_off_.erase(id);
   last_.erase(id);
   core_->engine().damage().Forget(core_->engine().StorePath(id));
   RunIo(

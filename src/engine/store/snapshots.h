@@ -42,7 +42,7 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   // The nodes to which standby-snapshot-rate applies.
   void SetStandbys(std::vector<raft::NodeId> nodes) { standbys_ = std::move(nodes); }
   const std::vector<raft::NodeId>& standbys() const { return standbys_; }
-  // A child has got its store.
+  // A child has got its store, or a store has caught up with the log in memory.
   void SendPutOff(Partition* partition);
   // Items and acknowledgements from other nodes, for partitions of this core.
   void OnItem(raft::NodeId from, replica::SnapshotItem item);

@@ -1,5 +1,6 @@
 #include "engine/store/store_delay.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -21,7 +22,9 @@ void StoreDelay::Mark(const data::PersistJob& pending, int64_t now_ms) {
 
 std::optional<data::PersistJob> StoreDelay::Take(data::PersistJob* pending, uint64_t stored_index,
                                                  int64_t until_ms, bool needs_room) {
-  while (!marks_.empty() && marks_.front().at.index <= stored_index) marks_.pop_front();
+  // What was folded before this node became a standby can only be taken as a whole.
+  const uint64_t first_index = std::max(stored_index + 1, pending->folded.last_index);
+  while (!marks_.empty() && marks_.front().at.index < first_index) marks_.pop_front();
   if (marks_.empty() || (marks_.front().ms > until_ms && !needs_room)) return std::nullopt;
   while (marks_.size() > 1 && marks_[1].ms <= until_ms) marks_.pop_front();
   CHECK_MSG(marks_.front().ms <= until_ms || needs_room, "a store takes entries too early");

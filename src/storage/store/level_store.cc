@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "storage/io_thread.h"
 #include "storage/store/level_env.h"
+#include "storage/store/level_table.h"
 #include "storage/store/store.h"
 #include "storage/store/store_batch.h"
 #include "storage/store/table_check.h"
@@ -134,6 +135,7 @@ struct Shared {
   std::atomic<uint64_t> most_cached{0};
   std::atomic<uint64_t> buffered{0};  // the sum of LevelStore::buffered_
   std::atomic<uint64_t> open_stores{0};
+  std::atomic<bool> takes_tables{kHasBuildTable};  // until LevelDB has ignored one
   IoThread background;
 };
 
@@ -150,6 +152,7 @@ class LevelStore final : public Store {
   }
 
   Status Write(const StoreBatch& batch, bool sync) override {
+    const std::lock_guard<std::mutex> lock(writer_mutex_);
     RETURN_IF_ERROR(status());
     leveldb::WriteOptions options;
     options.sync = sync;
@@ -161,6 +164,22 @@ class LevelStore final : public Store {
     buffered_ += bytes;
     return HasBufferedTooMuch() ? BeginNextBuffer() : Status::Ok();
   }
+
+  Status WriteTable(StoreBatch* batch, std::span<const StoreChange> sorted) override {
+    if (TakesTables()) {
+      const std::lock_guard<std::mutex> lock(writer_mutex_);
+      RETURN_IF_ERROR(status());
+      bool is_written = false;
+      RETURN_IF_ERROR(Judge(WriteLevelTable(db_.get(), env_->env(), *batch, sorted, &is_written)));
+      ForgetBuffered();
+      if (is_written) return Status::Ok();
+      LogNotice("this LevelDB takes no tables: all batches go through its log");
+      shared_->takes_tables = false;
+    }
+    return Store::WriteTable(batch, sorted);
+  }
+
+  bool TakesTables() const override { return shared_->takes_tables; }
 
   Status Sync() override { return Write(StoreBatch(), true); }
 
@@ -365,6 +384,8 @@ class LevelStore final : public Store {
   const std::unique_ptr<leveldb::DB> db_;
   const std::string path_;
   std::atomic<uint64_t> buffered_{0};  // in the buffer that is being filled, roughly
+  // Keeps other writes from between a table's mark and its records (level_table.h).
+  std::mutex writer_mutex_;
   std::atomic<bool> dead_{false};
   mutable std::mutex mutex_;
   Status status_;

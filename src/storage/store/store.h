@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -54,6 +55,13 @@ class StoreBatch {
   size_t changes_ = 0;
 };
 
+// A put or a deletion whose bytes belong to the caller.
+struct StoreChange {
+  std::string_view key;
+  std::string_view value;
+  bool is_deletion = false;
+};
+
 // A walk over the store as it was when the iterator was made. One thread. Views stay valid until
 // the next move. Must be destroyed before its store.
 class StoreIterator {
@@ -83,6 +91,12 @@ class Store {
 
   // Applies the batch. With `sync`, it and every write before it are durable when OK is returned.
   virtual Status Write(const StoreBatch& batch, bool sync) = 0;
+  // Applies `batch` and then `sorted`, as a whole and with a sync. A store that TakesTables makes a
+  // file of them without a copy in memory: that is cheaper for megabytes, and dearer for less. It
+  // also waits for room on a full disk, and for the compactions of its factory's other stores. Any
+  // other store adds `sorted` to the batch. REQUIRES: the keys of `sorted` rise strictly.
+  virtual Status WriteTable(StoreBatch* batch, std::span<const StoreChange> sorted);
+  virtual bool TakesTables() const { return false; }
   // Makes every earlier write durable.
   virtual Status Sync() = 0;
 

@@ -63,6 +63,18 @@ void StoreBatch::ForEach(
   CHECK_MSG(status.ok(), "a batch in memory is damaged");
 }
 
+Status Store::WriteTable(StoreBatch* batch, std::span<const StoreChange> sorted) {
+  // A skip list takes falling keys fastest.
+  for (auto change = sorted.rbegin(); change != sorted.rend(); ++change) {
+    if (change->is_deletion) {
+      batch->Delete(change->key);
+    } else {
+      batch->Put(change->key, change->value);
+    }
+  }
+  return Write(*batch, /*sync=*/true);
+}
+
 leveldb::WriteBatch* LevelBatch(const StoreBatch& batch) { return &batch.rep().batch; }
 
 }  // namespace holdfast::storage

@@ -37,6 +37,18 @@ TEST_CASE("a standby's store takes what is old enough, and the oldest when room 
   CHECK((pending.bytes == 0 && pending.load == 0));
 }
 
+TEST_CASE("what was folded before a node became a standby is taken whole, when it is old enough") {
+  StoreDelay delay;
+  data::PersistJob pending;
+  pending.applied_index = 3;
+  delay.Mark(pending, 10);
+  pending.applied_index = pending.folded.last_index = 7;
+  delay.Mark(pending, 20);
+  CHECK_FALSE(delay.Take(&pending, /*stored_index=*/0, 19, /*needs_room=*/false).has_value());
+  const auto job = delay.Take(&pending, /*stored_index=*/0, 20, /*needs_room=*/false);
+  CHECK((job.has_value() && job->applied_index == 7 && job->folded.last_index == 7));
+}
+
 TEST_CASE("a standby's times are read as they were written, or not at all") {
   storage::SimFileSystem fs;
   REQUIRE(fs.CreateDirectory("d").ok());

@@ -131,6 +131,50 @@ TEST_CASE("stores agree with a map through writes, scans, iterators and reopenin
   });
 }
 
+TEST_CASE("tables agree with a map, whatever the buffer and the batch have of the same keys") {
+  ForAll([](StoreFactory* factory, const std::string& directory) {
+    Rng rng(2);
+    Records model;
+    auto store = MustOpen(factory, directory + "/s");
+    // Keys on both sides of the mark, and empty values. A value of "-" stands for a deletion.
+    const auto draw = [&rng] {
+      const std::string key = rng.Chance(1, 5) ? std::string(2, '\0') : "k";
+      const std::string value(rng.Below(3) * 700, static_cast<char>('a' + rng.Below(26)));
+      return std::pair(key + std::to_string(rng.Below(12)), rng.Chance(1, 3) ? "-" : value);
+    };
+    for (int round = 0; round < 200; ++round) {
+      StoreBatch batch;
+      for (uint64_t n = rng.Below(12); n > 0; --n) {
+        const auto [key, value] = draw();
+        value == "-" ? batch.Delete(key) : batch.Put(key, value);
+        model[key] = value;
+      }
+      if (rng.Chance(1, 2)) {
+        REQUIRE(store->Write(batch, /*sync=*/false).ok());
+      } else {
+        Records changes;
+        for (uint64_t n = rng.Below(12); n > 0; --n) changes.insert(draw());
+        std::vector<StoreChange> sorted;
+        for (const auto& [key, value] : changes) {
+          sorted.push_back({key, value, value == "-"});
+          model[key] = value;
+        }
+        REQUIRE(store->WriteTable(&batch, sorted).ok());
+      }
+      std::erase_if(model, [](const auto& record) { return record.second == "-"; });
+      if (round % 30 == 29) {
+        store.reset();
+        store = MustOpen(factory, directory + "/s");
+      }
+      REQUIRE(Contents(store.get()) == model);
+      const std::string key = draw().first;
+      std::string value;
+      REQUIRE(store->Get(key, &value).ok() == model.contains(key));
+      if (model.contains(key)) REQUIRE(value == model[key]);
+    }
+  });
+}
+
 TEST_CASE("keys are in the order of their bytes, wherever they differ") {
   ForAll([](StoreFactory* factory, const std::string& directory) {
     Records model;
@@ -332,8 +376,8 @@ TEST_CASE("P52 P53 a failed write kills the twin in memory too, and may survive"
 }
 
 // Writes numbered batches into LevelDB until a call fails, crashes, and checks what is left.
-// Returns whether the fault hit.
-bool LevelRun(uint64_t nth, Fault fault, uint64_t seed, int boots) {
+// Returns whether the fault hit. `tables`: of six batches, so many become tables.
+bool LevelRun(uint64_t nth, Fault fault, uint64_t seed, int boots, uint64_t tables = 0) {
   SimFileSystem fs;
   Rng rng(seed);
   REQUIRE(fs.CreateDirectory("/d").ok());
@@ -368,9 +412,15 @@ bool LevelRun(uint64_t nth, Fault fault, uint64_t seed, int boots) {
       REQUIRE(prefix >= synced);
       REQUIRE(prefix <= written);
       written = synced = prefix;
-      for (int i = 0; i < 30 && boot + 1 < boots; ++i) {
-        const bool sync = rng.Chance(1, 6);
-        if (!store->Write(Numbered(++written, kValue), sync).ok()) {
+      // A table takes many more calls than a write to the log.
+      const int writes = tables == 0 ? 30 : 6;
+      for (int i = 0; i < writes && boot + 1 < boots; ++i) {
+        const bool is_table = tables > 0 && rng.Chance(tables, 6);
+        const bool sync = is_table || rng.Chance(1, 6);
+        StoreBatch batch = Numbered(++written, kValue);
+        const std::string number = std::to_string(written);
+        const StoreChange sorted[] = {{"n", number}};
+        if (!(is_table ? store->WriteTable(&batch, sorted) : store->Write(batch, sync)).ok()) {
           // Dead for good.
           CHECK_FALSE(store->status().ok());
           CHECK_FALSE(store->Write(Numbered(written, kValue), true).ok());
@@ -403,10 +453,27 @@ TEST_CASE("P41 P50 P52 P53 disk matrix: every call of a LevelDB workload fails o
   CHECK(runs > 400);
 }
 
+TEST_CASE("P41 P50 P52 P53 disk matrix: the same with every batch, or every other, as a table") {
+  uint64_t runs = 0;
+  for (const uint64_t tables : {6u, 3u}) {
+    for (const Fault fault : {Fault::kIoError, Fault::kNoSpace, Fault::kShortWrite}) {
+      bool hit = true;
+      for (uint64_t nth = 1; hit; ++nth) {
+        CAPTURE(tables);
+        CAPTURE(nth);
+        CAPTURE(static_cast<int>(fault));
+        hit = LevelRun(nth, fault, nth, 3, tables);
+        ++runs;
+      }
+    }
+  }
+  CHECK(runs > 400);
+}
+
 TEST_CASE("P50 P51 LevelDB loses nothing synced in random crashes and is never refused") {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     CAPTURE(seed);
-    LevelRun(0, Fault::kNone, seed, 6);
+    for (const uint64_t tables : {0u, 3u, 6u}) LevelRun(0, Fault::kNone, seed, 6, tables);
   }
 }
 
