@@ -227,6 +227,10 @@ flush-interval-ms: 5000
 # Changes of this size are written to LevelDB before the interval is over. (bytes; 64kb to 1gb)
 flush-max-bytes: 64mb
 
+# Changes of this size become a file of LevelDB at once, without passing its log and its write
+# buffer. It is lowered to fit maxmemory. 0: none do. (bytes; 0 to 16mb)
+flush-table-bytes: 8mb
+
 # Changes of a core that LevelDB hasn't taken yet; when there are more, writes wait. At its default,
 # it is lowered to fit maxmemory. (bytes; 1mb to 64gb)
 persist-queue-limit: 256mb

@@ -24,7 +24,6 @@ MemoryBudget BudgetOf(const Config& config, uint64_t cores, uint64_t partitions)
   MemoryBudget budget{.undurable = kMostUndurableBytes,
                       .queue = config.persist_queue_limit_bytes,
                       .batch = data::kMaxBatchBytes,
-                      .table = data::kMaxTableBytes,
                       .folded = data::kMaxTableBytes,
                       .block_cache = storage::LevelStoreOptions().block_cache_bytes,
                       .retained_log = config.cluster_log_retention_bytes};
@@ -37,10 +36,14 @@ MemoryBudget BudgetOf(const Config& config, uint64_t cores, uint64_t partitions)
   static const Config defaults;
   // A payload moves on from the log to the queue, so the two rarely fill at once.
   lower(&budget.undurable, 3 * eighth);
-  if (budget.queue == defaults.persist_queue_limit_bytes) lower(&budget.queue, 3 * eighth);
-  budget.write_buffers = std::max(3 * eighth, kLeastShare);
+  // Tables are made straight from the queue, and larger ones mean fewer compactions. So the queue
+  // gets most of the share of the write buffers, which only small batches pass then.
+  const bool makes_tables = config.flush_table_bytes != 0;
+  if (budget.queue == defaults.persist_queue_limit_bytes) {
+    lower(&budget.queue, (makes_tables ? 5 : 3) * eighth);
+  }
+  budget.write_buffers = std::max((makes_tables ? 1 : 3) * eighth, kLeastShare);
   lower(&budget.batch, eighth);
-  lower(&budget.table, 3 * eighth);
   // The queue has its share whether entries are freed or not, so copies would come on top.
   budget.folded = 0;
   lower(&budget.block_cache, eighth);

@@ -21,7 +21,6 @@ struct MemoryBudget {
   uint64_t undurable = 0;      // entries that the log hasn't synced yet
   uint64_t queue = 0;          // committed entries that the stores haven't taken yet
   uint64_t batch = 0;          // the changes that a store takes at once
-  uint64_t table = 0;          // the same if they become a table, which copies none of them
   uint64_t folded = 0;         // changes whose entries are freed before the stores have them
   uint64_t write_buffers = 0;  // of all its stores; 0: each store has its own bound
   uint64_t block_cache = 0;

@@ -131,7 +131,7 @@ void Coalescer::SetRecord(const Change& change, Pending* pending) {
   const bool is_copied = may_vanish && size <= kMostCopiedBytes;
   needs_payload_ |= may_vanish && !is_copied;
   // Memory of kept_ counts until the batch is written, also when its record has moved on.
-  if (pending->room == 0) memory_bytes_ -= pending->record.size();
+  if (pending->room == 0) whole_record_bytes_ -= pending->record.size();
   if (is_folding_ && pending->room > 0 && size <= pending->room) {
     char* const place = const_cast<char*>(pending->record.data());
     pending->record = {place, change.record.copy(place, size)};
@@ -141,11 +141,11 @@ void Coalescer::SetRecord(const Change& change, Pending* pending) {
     pending->room = static_cast<uint32_t>(size + kRoomToGrow);
     char* const place = static_cast<char*>(kept_.allocate(pending->room, /*alignment=*/1));
     pending->record = {place, change.record.copy(place, size)};
-    memory_bytes_ += pending->room;
+    whole_record_bytes_ += pending->room;
   } else {
     pending->room = 0;
     pending->record = change.record;
-    memory_bytes_ += size;
+    whole_record_bytes_ += size;
   }
 }
 
@@ -328,11 +328,20 @@ Status Coalescer::Merge(const Effect& effect, Pending* pending, bool fresh) {
   return Status::Ok();
 }
 
+bool Coalescer::IsTable(const PersistJob& job) const {
+  return job.table_bytes != 0 && memory_bytes() >= job.table_bytes;
+}
+
+bool Coalescer::IsFull(const PersistJob& job) const {
+  if (!IsTable(job)) return memory_bytes() > job.batch_bytes;
+  return memory_bytes_ > job.batch_bytes || memory_bytes() > kMaxTableBytes;
+}
+
 Status Coalescer::Write(const AppliedState& position, const PersistJob& job, bool sync) {
   CarryOut();
   batch_.Clear();
   piece_bytes_ = job.piece_bytes;
-  const bool is_table = job.table_bytes != 0 && memory_bytes_ >= job.table_bytes;
+  const bool is_table = IsTable(job);
   std::vector<storage::StoreChange> sorted;
   RETURN_IF_ERROR(FindPieces());
   RETURN_IF_ERROR(Build(&batch_, is_table ? &sorted : nullptr));
@@ -370,6 +379,7 @@ void Coalescer::StartOver() {
   kept_.release();
   databases_ = {};
   held_.clear();
+  whole_record_bytes_ = 0;
   memory_bytes_ = 0;
 }
 

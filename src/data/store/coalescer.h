@@ -111,7 +111,9 @@ class Coalescer {
 
   // Roughly the memory that the batch takes in the store's buffer, with values that were read or
   // rebuilt.
-  size_t memory_bytes() const { return memory_bytes_; }
+  size_t memory_bytes() const { return memory_bytes_ + whole_record_bytes_; }
+  // Whether the batch has to be written before it takes another entry of this job.
+  bool IsFull(const PersistJob& job) const;
   const PersistStats& stats() const { return stats_; }
   const storage::Store* store() const { return store_; }
 
@@ -149,6 +151,7 @@ class Coalescer {
   // A larger record costs more to copy than its payload costs to hold.
   static constexpr size_t kMostCopiedBytes = 4096;
 
+  bool IsTable(const PersistJob& job) const;
   void CarryOut();
   void SetRecord(const Change& change, Pending* pending);
   void Add(const Change& change);
@@ -214,10 +217,11 @@ class Coalescer {
   storage::StoreBatch batch_;  // of Write: it grows once in a job
   ReceiptBlocks receipts_;
   PastWriter past_;
-  std::string scratch_;         // for records that are put together
-  std::string_view databases_;  // the last "databases" effect's map; empty without one
-  uint64_t revision_ = 0;       // the largest of any effect
-  size_t memory_bytes_ = 0;
+  std::string scratch_;            // for records that are put together
+  std::string_view databases_;     // the last "databases" effect's map; empty without one
+  uint64_t revision_ = 0;          // the largest of any effect
+  size_t whole_record_bytes_ = 0;  // of each Pending::record
+  size_t memory_bytes_ = 0;        // of all else
   PersistStats stats_;
 };
 

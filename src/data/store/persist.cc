@@ -148,8 +148,7 @@ Status PersistEntries(storage::Store* store, const PersistJob& job, bool sync,
     RETURN_IF_ERROR(ForEachEffect(
         *job.payloads[i], [&coalescer](const Effect& effect) { return coalescer.Add(effect); }));
     // The last batch carries the job's own position, and the sync that covers the earlier ones.
-    if (!job.positions.empty() && i + 1 < job.payloads.size() &&
-        coalescer.memory_bytes() > job.batch_bytes) {
+    if (!job.positions.empty() && i + 1 < job.payloads.size() && coalescer.IsFull(job)) {
       RETURN_IF_ERROR(coalescer.Write(job.positions[i], job, /*sync=*/false));
     }
   }

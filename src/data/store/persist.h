@@ -37,8 +37,8 @@ struct AppliedState {
 // times its effect, and the store takes a batch as a whole, however small its buffer is.
 inline constexpr size_t kMaxBatchBytes = size_t{16} << 20;
 
-// The same for a batch that becomes a table. Tables that are smaller than the store's buffer would
-// mean more compactions.
+// How large a batch gets that becomes a table. Tables that are smaller than the store's buffer
+// would mean more compactions.
 inline constexpr size_t kMaxTableBytes = size_t{32} << 20;
 
 class Coalescer;
@@ -48,7 +48,7 @@ struct FoldedEntries {
   std::shared_ptr<Coalescer> changes;  // null: there are none
   uint64_t last_index = 0;
   size_t payload_bytes = 0;
-  size_t batch_bytes = 0;  // what they count for PersistJob::batch_bytes
+  size_t batch_bytes = 0;  // of the outcome
 };
 
 // What is handed to the persister thread at once.
@@ -73,7 +73,8 @@ struct PersistJob {
   // `batch_bytes` of memory is written in several batches.
   std::vector<AppliedState> positions;
   size_t batch_bytes = kMaxBatchBytes;
-  // A batch of this size or more is written by Store::WriteTable; 0: none is.
+  // A batch of this size or more is written by Store::WriteTable; 0: none is. That copies no whole
+  // records, so they count for kMaxTableBytes instead of `batch_bytes`.
   size_t table_bytes = 0;
   // Strings of several times this size are stored in pieces of it (value_pieces.h); 0: none are.
   // Older releases can't read that.

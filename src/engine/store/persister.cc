@@ -79,7 +79,20 @@ void Persister::Add(Partition* partition, data::PersistJob job) {
 
 // Of many partitions none may have much by itself, and the core stops reading at the limit.
 bool Persister::HasMuch(const Slot& slot) const {
-  return slot.pending.bytes >= core_->config().flush_max_bytes || pending_bytes_ > QueueLimit() / 2;
+  if (slot.pending.bytes >= core_->config().flush_max_bytes) return true;
+  return pending_bytes_ > QueueLimit() / 2 && MakesMostRoom(slot);
+}
+
+// The thread writes one job at a time anyway. Jobs that are cut only when their turn has come are
+// several times as large, and so are their tables.
+bool Persister::MakesMostRoom(const Slot& slot) const {
+  // What a standby's store may take doesn't follow from what is pending.
+  if (StaysBehind(slot)) return true;
+  const auto has_more = [&](const auto& other) {
+    const bool is_free = !other->writing && !other->hold.has_value() && !StaysBehind(*other);
+    return is_free && other->pending.bytes > slot.pending.bytes;
+  };
+  return jobs_under_way_ == 0 && std::ranges::none_of(slots_, has_more);
 }
 
 size_t Persister::piece_bytes() const {
@@ -96,8 +109,7 @@ bool Persister::TakesMore(Partition* partition) const {
 }
 
 bool Persister::WriteIsDue(const Slot& slot) const {
-  // Nothing more comes while everybody waits for the stores.
-  if (QueueIsFull() || slot.pending.bytes >= core_->config().flush_max_bytes) return true;
+  if (HasMuch(slot)) return true;
   // Also when there are only entries without effects: the log's files stay until then.
   return slot.oldest_ms != 0 &&
          core_->clock().MonotonicMs() - slot.oldest_ms >= core_->config().flush_interval_ms;
@@ -154,6 +166,7 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;
   ++writing_;
+  ++jobs_under_way_;
   const bool posted = thread_.TryPost([this, slot, job, purge_above = core_->budget().purge_above] {
     data::PersistStats stats;
     const Status status = data::PersistEntries(slot->store.get(), *job, true, &stats);
@@ -175,8 +188,13 @@ void Persister::SizeBatches(const Slot& slot, data::PersistJob* job) const {
   // On a full disk tables wait, while LevelDB's log may use the reserve (storage/fs/disk_room.h).
   // The store has to go on then, so that the log's files can be removed.
   const bool makes_tables = table_bytes != 0 && slot.store->TakesTables() && !core_->DiskIsFull();
-  job->batch_bytes = makes_tables ? budget.table : budget.batch;
-  job->table_bytes = makes_tables ? std::min(table_bytes, budget.batch) : 0;
+  job->batch_bytes = budget.batch;
+  job->table_bytes = makes_tables ? table_bytes : 0;
+  // A batch that fills half of a write buffer would soon be in a table anyway. There are two
+  // buffers.
+  if (budget.write_buffers != 0) {
+    job->table_bytes = std::min(job->table_bytes, budget.write_buffers / 4);
+  }
 }
 
 uint64_t Persister::FoldLimit() const {
@@ -218,7 +236,7 @@ void Persister::Folded(Slot* slot, data::PersistJob job) {
   slot->partition->replica()->Compact(slot->pending.folded.last_index);
   // What has found the store busy meanwhile.
   CheckWaiters();
-  if (HasMuch(*slot) || WriteIsDue(*slot)) WriteAllowed(slot);
+  if (WriteIsDue(*slot)) WriteAllowed(slot);
   WriteForChangedValues();
   Tidy(slot);
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
@@ -229,6 +247,7 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   const uint64_t index = job.applied_index;
   slot->writing = false;
   --writing_;
+  --jobs_under_way_;
   slot->stored_index = index;
   slot->changed_bytes = 0;
   slot->store_bytes = store_bytes;
@@ -271,7 +290,9 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   slot->gauge.Written(stats.bytes_written, LiveBytes(*slot->partition));
   Tidy(slot);
   // After Tidy, or a short queue would leave it no turn.
-  if (HasMuch(*slot)) WriteAllowed(slot);
+  for (const auto& next : slots_) {
+    if (HasMuch(*next)) WriteAllowed(next.get());
+  }
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
   if (stats.effects > 0) DropValues();
   TellCaughtUp();

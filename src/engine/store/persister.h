@@ -44,7 +44,7 @@ class Persister {
 
   // Committed entries that follow the last ones of this partition.
   void Add(Partition* partition, data::PersistJob job);
-  // Starts writing what is due: called at the end of turns and by a timer. `force`: all that
+  // Starts writing what is due: called by a timer. `force`: all that
   // StayBehind allows.
   void Pump(bool force);
   // The same for one partition, whether it is due or not.
@@ -229,6 +229,8 @@ class Persister {
   uint64_t QueueLimit() const;
   // Whether so much waits that it is written before its time.
   bool HasMuch(const Slot& slot) const;
+  // Whether this is the store to write next, when all of them together have much.
+  bool MakesMostRoom(const Slot& slot) const;
   bool QueueIsFull() const { return pending_load_ > QueueLimit(); }
   bool WriteIsDue(const Slot& slot) const;
   void Write(Slot* slot);
@@ -289,7 +291,8 @@ class Persister {
   uint64_t pending_bytes_ = 0;
   uint64_t pending_load_ = 0;  // the same, but a large value counts less; see saturated()
   uint32_t writing_ = 0;
-  bool compacting_ = false;  // one piece at a time, whatever the number of partitions
+  uint32_t jobs_under_way_ = 0;  // those of writing_ that write entries
+  bool compacting_ = false;      // one piece at a time, whatever the number of partitions
   int64_t last_flush_unix_s_ = 0;
   data::PersistStats stats_;
   std::deque<Reading> reads_;     // that wait for the reading thread

@@ -29,12 +29,17 @@ TEST_CASE("without a limit, and with a large one, buffers have their usual sizes
 TEST_CASE("the buffers of all cores take a fifth of maxmemory, and the logs a tenth") {
   for (const uint64_t megabytes : {100u, 1000u}) {
     for (const uint64_t cores : {1u, 2u, 4u}) {
-      const Config config = WithMaxmemory(megabytes);
-      const MemoryBudget budget = BudgetOf(config, cores, /*partitions=*/16);
-      const uint64_t all = budget.queue + budget.batch + budget.write_buffers + budget.block_cache;
-      CHECK(all * cores <= config.maxmemory_bytes / 5);
-      CHECK(all * cores > config.maxmemory_bytes / 6);
-      CHECK(budget.retained_log * 16 <= config.maxmemory_bytes / 10);
+      for (const uint64_t table_bytes : {uint64_t{0}, 8 * kBudgetMegabyte}) {
+        Config config = WithMaxmemory(megabytes);
+        config.flush_table_bytes = table_bytes;
+        const MemoryBudget budget = BudgetOf(config, cores, /*partitions=*/16);
+        const uint64_t all =
+            budget.queue + budget.batch + budget.folded + budget.write_buffers + budget.block_cache;
+        CHECK(all * cores <= config.maxmemory_bytes / 5);
+        CHECK(all * cores > config.maxmemory_bytes / 6);
+        CHECK((budget.queue > budget.write_buffers) == (table_bytes != 0));
+        CHECK(budget.retained_log * 16 <= config.maxmemory_bytes / 10);
+      }
     }
   }
   CHECK(BudgetOf(WithMaxmemory(1), 1, 1).queue == BudgetOf(WithMaxmemory(80), 1, 1).queue);
