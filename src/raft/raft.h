@@ -26,8 +26,8 @@
 //     last_index().
 //  8. A read's reply waits for a round that was started after the read arrived.
 //  9. Tick at least every heartbeat_interval_ms while needs_ticks().
-// 10. Compact only what is in the durable state machine, and keep the last hard state when log
-//     segments are removed.
+// 10. Compact only what is applied, and begin no snapshot that lacks any of that. When log segments
+//     are removed, keep the last hard state and all that the durable state machine lacks.
 // 11. Store the membership with the applied state: that of the last kConfiguration entry applied
 //     (DecodeMembership), or of the snapshot.
 // 12. Send the snapshots that are asked for, and report how it went.
@@ -142,7 +142,7 @@ class Group {
   // Entry::charged_bytes of all entries in memory.
   uint64_t log_bytes() const;
 
-  // The last entry that may be compacted when the durable state machine contains everything up to
+  // The last entry that may be compacted when the state machine contains everything up to
   // `applied`: what other members may still lack is kept, up to max_retained_bytes. Below
   // first_index() when there is nothing to gain. REQUIRES: applied <= applied_index().
   uint64_t CompactionIndex(uint64_t applied) const;

@@ -81,8 +81,8 @@ class Replica {
   raft::Refusal Transfer(raft::NodeId to);
   // See StateMachine::MayWaitForOthers.
   void EndTransferWait();
-  // Entries up to `index` are durable in the store: memory and log may drop them, except for what
-  // other members may still need.
+  // The persister has taken entries up to `index` in: memory may drop them, except for what other
+  // members may still need. The log's files stay as they are.
   void Compact(uint64_t index);
   // Whether no other node will get entries up to `index` from this one. A leader keeps them while a
   // member needs them; another node drops them now. REQUIRES: the store has them.

@@ -144,7 +144,10 @@ void Persister::WriteAllowed(Slot* slot) {
 }
 
 void Persister::Write(Slot* slot) {
-  if (slot->writing) return;
+  if (slot->writing) {
+    slot->missed_write = true;
+    return;
+  }
   if (slot->pending.applied_index == slot->stored_index) {
     slot->oldest_ms = 0;
     return;
@@ -217,6 +220,7 @@ void Persister::Fold(Slot* slot) {
   const data::AppliedState end{slot->pending.applied_index, slot->pending.applied_term};
   auto job = std::make_shared<data::PersistJob>(data::TakeUpTo(&slot->pending, end));
   job->batch_bytes = FoldLimit();
+  slot->missed_write = false;
   slot->writing = true;
   ++writing_;
   const bool posted = thread_.TryPost([this, slot, job] {
@@ -235,9 +239,8 @@ void Persister::Folded(Slot* slot, data::PersistJob job) {
   // Only memory forgets them. A snapshot has to wait for the store then (Snapshots::Send).
   slot->partition->replica()->Compact(slot->pending.folded.last_index);
   // What has found the store busy meanwhile.
+  if (slot->missed_write || WriteIsDue(*slot)) WriteAllowed(slot);
   CheckWaiters();
-  if (WriteIsDue(*slot)) WriteAllowed(slot);
-  WriteForChangedValues();
   Tidy(slot);
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
 }
