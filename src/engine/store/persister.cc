@@ -74,11 +74,25 @@ void Persister::Add(Partition* partition, data::PersistJob job) {
   data::AppendJob(&slot->pending, std::move(job));
   if (HasMuch(*slot)) WriteAllowed(slot);
   WriteForChangedValues();
+  if (FoldIsDue(*slot)) Fold(slot);
 }
 
 // Of many partitions none may have much by itself, and the core stops reading at the limit.
 bool Persister::HasMuch(const Slot& slot) const {
-  return slot.pending.bytes >= core_->config().flush_max_bytes || pending_bytes_ > QueueLimit() / 2;
+  if (slot.pending.bytes >= core_->config().flush_max_bytes) return true;
+  return pending_bytes_ > QueueLimit() / 2 && MakesMostRoom(slot);
+}
+
+// The thread writes one job at a time anyway. Jobs that are cut only when their turn has come are
+// several times as large, and so are their tables.
+bool Persister::MakesMostRoom(const Slot& slot) const {
+  // What a standby's store may take doesn't follow from what is pending.
+  if (StaysBehind(slot)) return true;
+  const auto has_more = [&](const auto& other) {
+    const bool is_free = !other->writing && !other->hold.has_value() && !StaysBehind(*other);
+    return is_free && other->pending.bytes > slot.pending.bytes;
+  };
+  return jobs_under_way_ == 0 && std::ranges::none_of(slots_, has_more);
 }
 
 size_t Persister::piece_bytes() const {
@@ -95,8 +109,7 @@ bool Persister::TakesMore(Partition* partition) const {
 }
 
 bool Persister::WriteIsDue(const Slot& slot) const {
-  // Nothing more comes while everybody waits for the stores.
-  if (QueueIsFull() || slot.pending.bytes >= core_->config().flush_max_bytes) return true;
+  if (HasMuch(slot)) return true;
   // Also when there are only entries without effects: the log's files stay until then.
   return slot.oldest_ms != 0 &&
          core_->clock().MonotonicMs() - slot.oldest_ms >= core_->config().flush_interval_ms;
@@ -131,7 +144,10 @@ void Persister::WriteAllowed(Slot* slot) {
 }
 
 void Persister::Write(Slot* slot) {
-  if (slot->writing) return;
+  if (slot->writing) {
+    slot->missed_write = true;
+    return;
+  }
   if (slot->pending.applied_index == slot->stored_index) {
     slot->oldest_ms = 0;
     return;
@@ -149,10 +165,11 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
             "a held store is written up to another entry than its holder has named");
   auto job = std::make_shared<data::PersistJob>(std::move(due));
   job->piece_bytes = piece_bytes();
-  job->batch_bytes = core_->budget().batch;
+  SizeBatches(*slot, job.get());
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;
   ++writing_;
+  ++jobs_under_way_;
   const bool posted = thread_.TryPost([this, slot, job, purge_above = core_->budget().purge_above] {
     data::PersistStats stats;
     const Status status = data::PersistEntries(slot->store.get(), *job, true, &stats);
@@ -160,6 +177,7 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
     // P52, P53).
     if (!status.ok()) Fatal("LevelDB write failed, ending: " + status.message());
     job->payloads.clear();
+    job->folded = {};
     if (purge_above != 0 && ResidentBytes() > purge_above) PurgeAllocator();
     core_->PostFromAnyThread([this, slot, job, store_bytes = slot->store->ApproximateBytes("", ""),
                               stats] { Written(slot, *job, store_bytes, stats); });
@@ -167,11 +185,72 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
   CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
 }
 
+void Persister::SizeBatches(const Slot& slot, data::PersistJob* job) const {
+  const MemoryBudget& budget = core_->budget();
+  const uint64_t table_bytes = core_->config().flush_table_bytes;
+  // On a full disk tables wait, while LevelDB's log may use the reserve (storage/fs/disk_room.h).
+  // The store has to go on then, so that the log's files can be removed.
+  const bool makes_tables = table_bytes != 0 && slot.store->TakesTables() && !core_->DiskIsFull();
+  job->batch_bytes = budget.batch;
+  job->table_bytes = makes_tables ? table_bytes : 0;
+  // A batch that fills half of a write buffer would soon be in a table anyway. There are two
+  // buffers.
+  if (budget.write_buffers != 0) {
+    job->table_bytes = std::min(job->table_bytes, budget.write_buffers / 4);
+  }
+}
+
+uint64_t Persister::FoldLimit() const {
+  const auto has_keys = [](const auto& slot) { return !slot->partition->is_meta(); };
+  const auto partitions = static_cast<uint64_t>(std::ranges::count_if(slots_, has_keys));
+  return core_->budget().folded / std::max<uint64_t>(partitions, 1);
+}
+
+// A held store and a standby's have to stop at entries that aren't known yet.
+bool Persister::FoldIsDue(const Slot& slot) const {
+  constexpr uint64_t kFoldsInJob = 64;
+  const data::PersistJob& pending = slot.pending;
+  const uint64_t unfolded_bytes = pending.bytes - pending.folded.payload_bytes;
+  if (slot.writing || unfolded_bytes < core_->config().flush_max_bytes / kFoldsInJob) return false;
+  if (slot.hold.has_value() || until_ms_.has_value() || slot.partition->is_meta()) return false;
+  return pending.folded.batch_bytes < FoldLimit();
+}
+
+void Persister::Fold(Slot* slot) {
+  const data::AppliedState end{slot->pending.applied_index, slot->pending.applied_term};
+  auto job = std::make_shared<data::PersistJob>(data::TakeUpTo(&slot->pending, end));
+  job->batch_bytes = FoldLimit();
+  slot->missed_write = false;
+  slot->writing = true;
+  ++writing_;
+  const bool posted = thread_.TryPost([this, slot, job] {
+    const Status status = data::FoldEntries(slot->store.get(), job.get());
+    if (!status.ok()) Fatal("LevelDB write failed, ending: " + status.message());
+    core_->PostFromAnyThread([this, slot, job] { Folded(slot, std::move(*job)); });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+void Persister::Folded(Slot* slot, data::PersistJob job) {
+  slot->writing = false;
+  --writing_;
+  data::AppendJob(&job, std::move(slot->pending));
+  slot->pending = std::move(job);
+  // Only memory forgets them. A snapshot has to wait for the store then (Snapshots::Send).
+  slot->partition->replica()->Compact(slot->pending.folded.last_index);
+  // What has found the store busy meanwhile.
+  if (slot->missed_write || WriteIsDue(*slot)) WriteAllowed(slot);
+  CheckWaiters();
+  Tidy(slot);
+  if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
+}
+
 void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_bytes,
                         const data::PersistStats& stats) {
   const uint64_t index = job.applied_index;
   slot->writing = false;
   --writing_;
+  --jobs_under_way_;
   slot->stored_index = index;
   slot->changed_bytes = 0;
   slot->store_bytes = store_bytes;
@@ -214,7 +293,9 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   slot->gauge.Written(stats.bytes_written, LiveBytes(*slot->partition));
   Tidy(slot);
   // After Tidy, or a short queue would leave it no turn.
-  if (HasMuch(*slot)) WriteAllowed(slot);
+  for (const auto& next : slots_) {
+    if (HasMuch(*next)) WriteAllowed(next.get());
+  }
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
   if (stats.effects > 0) DropValues();
   TellCaughtUp();
@@ -507,6 +588,14 @@ void Persister::Flush(absl::AnyInvocable<void()> done) {
   waiters_.push_back(std::move(waiter));
   Pump(true);
   CheckWaiters();
+}
+
+void Persister::FlushUpTo(const Partition* partition, uint64_t index,
+                          absl::AnyInvocable<void()> done) {
+  Slot* const slot = Find(partition);
+  CHECK(slot->stored_index < index && index <= slot->pending.applied_index);
+  waiters_.push_back({{{slot, index}}, std::move(done)});
+  Write(slot);
 }
 
 void Persister::CheckWaiters() {

@@ -1,6 +1,10 @@
 // Write-behind of one core: gathers committed entries of its partitions and has the persister
 // thread write them to LevelDB, coalesced, every flush-interval-ms or flush-max-bytes.
 //
+// Meanwhile that thread folds them (data::FoldEntries), and Raft's log in memory lets go of them. A
+// folded entry is still pending in every other respect: it counts for the queue, the store lacks
+// it, and the log's files keep it.
+//
 // Loop thread of the core only. The stores are used by the persister thread alone once the core
 // runs.
 #pragma once
@@ -40,7 +44,7 @@ class Persister {
 
   // Committed entries that follow the last ones of this partition.
   void Add(Partition* partition, data::PersistJob job);
-  // Starts writing what is due: called at the end of turns and by a timer. `force`: all that
+  // Starts writing what is due: called by a timer. `force`: all that
   // StayBehind allows.
   void Pump(bool force);
   // The same for one partition, whether it is due or not.
@@ -50,6 +54,9 @@ class Persister {
   void TellCaughtUp();
   // Everything committed so far is written and synced, then `done` runs on the loop thread.
   void Flush(absl::AnyInvocable<void()> done);
+  // The same for one partition's entries up to `index`, which have been added. `done` doesn't run
+  // inside of this call, and also runs if the partition is removed.
+  void FlushUpTo(const Partition* partition, uint64_t index, absl::AnyInvocable<void()> done);
   // For a standby, a few times a second: stores take only entries that were here by `until_ms`
   // (monotonic), also at a shutdown; nullopt ends that. It yields to WriteNow, to any other Flush,
   // and when memory or disk run short.
@@ -172,6 +179,7 @@ class Persister {
     uint64_t BufferedBytes() const;
     int64_t oldest_ms = 0;  // monotonic; when the oldest pending entry came; 0: there is none
     bool writing = false;
+    bool missed_write = false;   // one was asked for while `writing`, since the last fold began
     uint64_t changed_bytes = 0;  // ColdValues::changed_bytes of the job that is being written
     // Dead records are to be looked for once the store has reached this index.
     std::optional<uint64_t> collect_at;
@@ -222,6 +230,8 @@ class Persister {
   uint64_t QueueLimit() const;
   // Whether so much waits that it is written before its time.
   bool HasMuch(const Slot& slot) const;
+  // Whether this is the store to write next, when all of them together have much.
+  bool MakesMostRoom(const Slot& slot) const;
   bool QueueIsFull() const { return pending_load_ > QueueLimit(); }
   bool WriteIsDue(const Slot& slot) const;
   void Write(Slot* slot);
@@ -229,6 +239,13 @@ class Persister {
   // As Write, but no more than StayBehind allows.
   void WriteAllowed(Slot* slot);
   void WriteJob(Slot* slot, data::PersistJob job);
+  // Sets how large the job's batches are, and which of them become tables.
+  void SizeBatches(const Slot& slot, data::PersistJob* job) const;
+  // The most that a partition's folded entries may take.
+  uint64_t FoldLimit() const;
+  bool FoldIsDue(const Slot& slot) const;
+  void Fold(Slot* slot);
+  void Folded(Slot* slot, data::PersistJob job);
   void ShowIfThere(Slot* slot);
   void ShowNothing(Show show);
   void DropHold(Slot* slot);
@@ -275,7 +292,8 @@ class Persister {
   uint64_t pending_bytes_ = 0;
   uint64_t pending_load_ = 0;  // the same, but a large value counts less; see saturated()
   uint32_t writing_ = 0;
-  bool compacting_ = false;  // one piece at a time, whatever the number of partitions
+  uint32_t jobs_under_way_ = 0;  // those of writing_ that write entries
+  bool compacting_ = false;      // one piece at a time, whatever the number of partitions
   int64_t last_flush_unix_s_ = 0;
   data::PersistStats stats_;
   std::deque<Reading> reads_;     // that wait for the reading thread
