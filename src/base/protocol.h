@@ -108,5 +108,7 @@ inline constexpr uint16_t kProtocolWithNotes = 7;
 inline constexpr uint16_t kProtocolWithParcels = 7;
 // The options cache-databases and cache-policy. Release 0.4.0 would evict by another rule.
 inline constexpr uint16_t kProtocolWithCacheDatabases = 7;
+// A request says whether its client is exempt from maxmemory-clients.
+inline constexpr uint16_t kProtocolWithNoEvict = 7;
 
 }  // namespace holdfast

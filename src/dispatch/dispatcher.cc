@@ -364,8 +364,8 @@ Dispatched RefuseNow(Client* client, const Command& command, std::string_view er
 
 // Refuses or holds a request because of the state of its client or node. Nullopt: it goes on.
 // `queued`: MULTI would queue it.
-std::optional<Dispatched> Stop(Client* client, const Command& command, Args args,
-                               const Destination& where, bool queued) {
+std::optional<Dispatched> RefuseOrHold(Client* client, const Command& command, Args args,
+                                       const Destination& where, bool queued) {
   Core* const core = client->core;
   if (client->subscribed() && client->protocol == 2 && !command.has(kRunsWhileSubscribed)) {
     return RefuseNow(client, command, NotWhileSubscribed(command));
@@ -446,7 +446,7 @@ Dispatched DispatchTo(Client* client, const Command& command, Args args) {
   if (IsRefusedByRules(client, command, args)) return Dispatched::kDone;
   const bool queued = client->in_multi && !command.has(kRunsInsideMulti);
   if (!is_ordinary) {
-    const std::optional<Dispatched> stopped = Stop(client, command, args, where, queued);
+    const std::optional<Dispatched> stopped = RefuseOrHold(client, command, args, where, queued);
     if (stopped.has_value()) return *stopped;
   }
   if (MustMove(*client, command) && client->MoveToFirstCore()) return PutOff(client);
@@ -474,7 +474,7 @@ bool MayBeSimple(const Command& command) {
 }
 
 Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
-  constexpr size_t kMostReplyBytes = size_t{16} << 10;
+  constexpr size_t kMostRunReplyBytes = size_t{16} << 10;
   constexpr int64_t kLongestNs = 500'000;
   Core* const core = client->core;
   // What is true of the first request's wait for others is true of all: none of them is a script,
@@ -485,7 +485,7 @@ Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
   }
   core->tracking().BeforeRequest(client);
   client->map_epoch = core->engine().map().epoch();
-  const size_t most_reply_bytes = client->replies.bytes() + kMostReplyBytes;
+  const size_t most_reply_bytes = client->replies.bytes() + kMostRunReplyBytes;
   const int64_t until_ns = core->command_ns() + kLongestNs;
   SimpleRun run(client, ahead);
   Taken taken;

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "config/redact.h"
 #include "data/objects/lock_holders.h"
 #include "partition/latency_timer.h"
@@ -121,7 +122,7 @@ void ExecContext::NoteInternalError(std::string_view what, std::string_view stac
 }
 
 bool ExecContext::ReplyTooLong(uint64_t most) {
-  const uint64_t limit = std::min(most, config().MostReplyBytes());
+  const uint64_t limit = std::min(most, config().MostReplyBytes(caller.no_evict));
   too_long_ = reply.out()->size() - reply_begin_ > limit;
   if (too_long_ && emitted_) throw Failure{kReplyTooLong};
   return too_long_;
@@ -346,7 +347,8 @@ uint64_t ExecContext::most_changes() const {
 
 uint64_t ExecContext::most_reply_bytes() const {
   if (script() != nullptr || caller.from_source) return kMaxRepeatedBytes;
-  return std::min(kMaxRepeatedBytes, config().MostReplyBytes(caller.no_evict) + kFreeOutputBytes);
+  const bool may_be_exempt = caller.no_evict || !partition_->host_->AllRead(kProtocolWithNoEvict);
+  return std::min(kMaxRepeatedBytes, config().MostReplyBytes(may_be_exempt) + kFreeOutputBytes);
 }
 
 void ExecContext::CheckChanges(const data::ElementChanges& changes) const {

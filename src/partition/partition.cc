@@ -136,9 +136,11 @@ std::string_view Partition::WhyRefused(std::span<const Request> requests, const 
   return IsLatched(requests, local_txn != nullptr) ? kLatchedTooLong : std::string_view();
 }
 
-inline void Partition::BoundReplies(size_t begin, resp::Writer* writer, Outcome* outcome) {
+inline void Partition::BoundReplies(const Caller& caller, size_t begin, resp::Writer* writer,
+                                    Outcome* outcome) {
   std::string* out = writer->out();
-  if (outcome->reply_bytes != 0 && outcome->reply_bytes > host_->config().MostReplyBytes()) {
+  if (outcome->reply_bytes != 0 &&
+      outcome->reply_bytes > host_->config().MostReplyBytes(caller.no_evict)) {
     out->resize(begin);
     out->shrink_to_fit();
     writer->Error(kReplyTooLong);
@@ -182,7 +184,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     RunWithWanted(request, caller, context.wanted(), out, outcome);
     return;
   }
-  BoundReplies(begin, &writer, outcome);
+  BoundReplies(caller, begin, &writer, outcome);
   outcome->leaves_value = context.leaves_value_;
   if (!context.key_events_.empty()) context.PassOnKeyEvents();
   LocalTxn* const txn = outcome->local_txn;  // a script may have begun one just now

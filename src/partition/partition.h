@@ -397,7 +397,7 @@ class Partition : public replica::StateMachine {
   // All commands of a transaction run, but once its replies are too long to be sent, an error
   // replaces each further one: together they could be many times as long as what is stored.
   // `begin`: where the last reply begins.
-  void BoundReplies(size_t begin, resp::Writer* writer, Outcome* outcome);
+  void BoundReplies(const Caller& caller, size_t begin, resp::Writer* writer, Outcome* outcome);
   // Ends a request: makes its gate, and serves blocked requests whose keys have changed.
   // `unconfirmed`: a read needs no read round.
   ExecResult Finish(Outcome& outcome, bool unconfirmed = false);

@@ -75,7 +75,7 @@ struct ChangePosition {
 struct Caller {
   int protocol = 2;
   bool no_touch = false;        // CLIENT NO-TOUCH: reads don't count as accesses
-  bool no_evict = false;        // CLIENT NO-EVICT: maxmemory-clients doesn't close it
+  bool no_evict = false;        // CLIENT NO-EVICT, once all nodes read kProtocolWithNoEvict
   bool in_transaction = false;  // inside EXEC: blocking commands don't block
   bool in_script = false;       // inside a script, which is inside a transaction as well
   bool from_source = false;     // done before by the Redis that the partition follows

@@ -22,6 +22,9 @@ constexpr uint8_t kVersion = 1;
 constexpr char kSeries = 2;
 constexpr char kWithLosses = 3;
 constexpr char kWithOrigin = 4;
+// In front of those.
+constexpr char kNoEvict = 5;
+// Flags of a request.
 constexpr uint8_t kNoTouch = 1;
 constexpr uint8_t kResp3 = 2;
 constexpr uint8_t kHasFunctions = 4;
@@ -35,10 +38,6 @@ constexpr uint8_t kHasWaited = 128;
 constexpr uint8_t kHasOnceLimit = 64;
 constexpr uint8_t kAllowedAll = 32;
 constexpr uint8_t kHasTerm = 16;
-// Below the number of unanswered attempts.
-constexpr uint64_t kAsksNotes = 1;
-constexpr uint64_t kNoEvict = 2;
-constexpr int kOriginFlagBits = 2;
 // Flags of a reply.
 constexpr uint8_t kExecuted = 1;
 constexpr uint8_t kRefused = 2;
@@ -58,10 +57,11 @@ Status ReadVersion(ByteReader* reader, std::string_view what) {
                              std::to_string(version));
 }
 
-constexpr size_t kMostSenderBytes = 1 + sizeof(uint64_t) + 3 * kMostVarintBytes;
+constexpr size_t kMostSenderBytes = 2 + sizeof(uint64_t) + 3 * kMostVarintBytes;
 
 // Returns the end. REQUIRES: there is room for kMostSenderBytes.
 char* PutVersionAndSender(char* at, const PeerRequest& request) {
+  if (request.no_evict) *at++ = kNoEvict;
   const bool is_plain = request.losses == 0 && request.origin == 0;
   *at++ = is_plain ? char{kVersion} : request.origin == 0 ? kWithLosses : kWithOrigin;
   if (is_plain) return at;
@@ -69,8 +69,7 @@ char* PutVersionAndSender(char* at, const PeerRequest& request) {
   if (request.origin == 0) return at;
   std::memcpy(at, &request.origin, sizeof request.origin);
   at += sizeof request.origin;
-  const uint64_t flags = (request.asks_notes ? kAsksNotes : 0) | (request.no_evict ? kNoEvict : 0);
-  at = PutVarint(at, uint64_t{request.unanswered} << kOriginFlagBits | flags);
+  at = PutVarint(at, request.unanswered * 2u + (request.asks_notes ? 1 : 0));
   return request.unanswered > 0 ? PutVarint(at, request.to_earlier) : at;
 }
 
@@ -99,15 +98,13 @@ void AppendHead(std::string* out, const PeerRequest& request) {
 }
 
 bool ReadOrigin(ByteReader* reader, PeerRequest* request) {
-  uint64_t unanswered_and_flags;
+  uint64_t unanswered_and_asks;
   if (!reader->ReadFixed64(&request->origin) || request->origin == 0 ||
-      !reader->ReadVarint(&unanswered_and_flags) ||
-      unanswered_and_flags >> kOriginFlagBits > UINT16_MAX) {
+      !reader->ReadVarint(&unanswered_and_asks) || unanswered_and_asks / 2 > UINT16_MAX) {
     return false;
   }
-  request->asks_notes = (unanswered_and_flags & kAsksNotes) != 0;
-  request->no_evict = (unanswered_and_flags & kNoEvict) != 0;
-  request->unanswered = static_cast<uint16_t>(unanswered_and_flags >> kOriginFlagBits);
+  request->asks_notes = unanswered_and_asks % 2 == 1;
+  request->unanswered = static_cast<uint16_t>(unanswered_and_asks / 2);
   request->to_earlier = 0;
   if (request->unanswered == 0) return true;
   uint64_t to_earlier;
@@ -119,6 +116,8 @@ bool ReadOrigin(ByteReader* reader, PeerRequest* request) {
 Status ReadVersionAndSender(ByteReader* reader, PeerRequest* request) {
   request->losses = 0;
   request->origin = 0;
+  request->no_evict = reader->rest().starts_with(kNoEvict);
+  if (request->no_evict) *reader = ByteReader(reader->rest().substr(1));
   const bool has_origin = reader->rest().starts_with(kWithOrigin);
   if (!has_origin && !reader->rest().starts_with(kWithLosses))
     return ReadVersion(reader, "request");
@@ -311,8 +310,7 @@ Caller PeerRequest::MakeCaller() const {
   Caller caller;
   caller.protocol = protocol;
   caller.no_touch = no_touch;
-  // Before the cluster has named attempts, another node doesn't tell.
-  caller.no_evict = no_evict || (sender != nullptr && origin == 0);
+  caller.no_evict = no_evict;
   caller.unconfirmed = is_confirmed;
   caller.waited_ms = waited_ms;
   caller.has_waited = has_waited;

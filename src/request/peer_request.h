@@ -113,7 +113,7 @@ struct PeerRequest {
   uint64_t acl_revision = 0;        // see Caller
   std::string acl_user;
   bool acl_allowed_all = false;  // only for nodes of protocol kProtocolWithRequestLimits or later
-  bool no_evict = false;         // see Caller; sent only with an origin
+  bool no_evict = false;         // see Caller
   bool is_confirmed = false;     // not sent: its sender stands in for a read round
   // The client may send the request again. Only when all nodes can read what is kept for it
   // (PartitionHost::WhyNoNewRecords).

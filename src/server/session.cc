@@ -304,7 +304,7 @@ bool Session::MayTake(engine::Args args) {
   return user->share() == nullptr || !MustWaitForShare(args);
 }
 
-engine::Taken Session::Conclude(engine::Dispatched dispatched, size_t bytes) {
+engine::Taken Session::NoteDispatched(engine::Dispatched dispatched, size_t bytes) {
   if (dispatched == engine::Dispatched::kTryLater) {
     stalled_ = true;
     may_run_ = true;  // it is counted already
@@ -328,7 +328,7 @@ engine::Taken Session::TakeAhead(engine::LookAhead* ahead) {
     }
   }
   ahead->Pop();
-  return Conclude(engine::Dispatch(this, request.args), request.bytes);
+  return NoteDispatched(engine::Dispatch(this, request.args), request.bytes);
 }
 
 engine::Taken Session::ParseAndTake(std::string_view input, const resp::ParserLimits& limits) {
@@ -340,7 +340,7 @@ engine::Taken Session::ParseAndTake(std::string_view input, const resp::ParserLi
   if (!MayTake(parser_.args())) return {};
   // Only what is in input_ can be given away.
   const bool may_give = bytes >= data::kSharedFrom && input.end() == std::string_view(input_).end();
-  return Conclude(
+  return NoteDispatched(
       may_give ? DispatchLarge(input.substr(bytes)) : engine::Dispatch(this, parser_.args()),
       bytes);
 }

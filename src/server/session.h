@@ -84,7 +84,7 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   // False: the request has to wait, or the client is closed.
   bool MayTake(engine::Args args);
   // Notes how the dispatch of one request of so many bytes has ended.
-  engine::Taken Conclude(engine::Dispatched dispatched, size_t bytes);
+  engine::Taken NoteDispatched(engine::Dispatched dispatched, size_t bytes);
   // Dispatches the large request that parser_ has found in input_, in front of `behind`. If it is
   // large because of one argument, its buffer may be kept by whoever stores that
   // (Core::large_argument), and input_ is what was behind it.

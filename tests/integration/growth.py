@@ -115,9 +115,14 @@ def a_client_that_is_never_evicted_gets_replies_above_maxmemory_clients():
         with each.client() as c:
             c("JSON.SET", "array", "$", str([1] * 5000))
             request = ("JSON.GET", "array", "INDENT", " " * 2000)
+            transaction = [("MULTI",), request, ("EXISTS", "a", "b", "c"), ("EXEC",)]
+            wait_for("all know the cluster's version", lambda c=c: int(c.info("raft")["cluster_version"]) >= 7)
             assert "would be longer" in c.error(*request)
+            assert "would be longer" in str(c.pipeline(transaction)[-1][0])
             c("CLIENT", "NO-EVICT", "ON")
             assert len(c(*request)) > 8 * MB
+            text, found = c.pipeline(transaction)[-1]
+            equal((len(text) > 8 * MB, found), (True, 0))
 
 
 def fill_for_index(c: Client) -> None:

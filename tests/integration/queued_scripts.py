@@ -3,6 +3,7 @@
 
 # long tests: faults
 
+import itertools
 import time
 
 from distributed_loads import PARTITIONS, A, B, apart, count_distributed
@@ -68,6 +69,29 @@ def a_local_transaction_waits_for_one_queue():
 def a_local_transaction_outwaits_scripts_that_are_longer_than_a_turn():
     most = most_scripts_during([Server(partitions=PARTITIONS, cores=2)], {A: (2, 2), B: (2, 2.3)}, rounds=2)
     assert most <= 6, most
+
+
+@long
+@test
+def a_partition_with_short_scripts_doesnt_wait_for_long_ones():
+    """Whatever waits for both: A must go on serving during each script of B."""
+    server = Server(partitions=PARTITIONS, cores=2)
+    rate = loops_a_second(server)
+    short, slow, both = (server.client(timeout=60 * PATIENCE) for _ in range(3))
+    ends, longest = [], [0.0]
+
+    def run_short() -> None:
+        began = time.monotonic()
+        short("EVAL", SCRIPT, 1, A, int(0.03 * rate))
+        longest[0] = max(longest[0], time.monotonic() - began)
+
+    def run_slow() -> None:
+        slow("EVAL", SCRIPT, 1, B, int(2 * rate))
+        ends.append(time.monotonic())
+
+    with working(run_short, run_slow, lambda: both("MGET", A, B)):
+        wait_for("five long scripts", lambda: len(ends) >= 5)
+    assert longest[0] < min(later - earlier for earlier, later in itertools.pairwise(ends)) / 2, longest
 
 
 @test

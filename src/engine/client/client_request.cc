@@ -23,7 +23,7 @@ Caller CallerOf(const Client& client) {
   Caller caller;
   caller.protocol = client.protocol;
   caller.no_touch = client.no_touch;
-  caller.no_evict = client.no_evict;
+  caller.no_evict = client.no_evict && client.core->AllRead(kProtocolWithNoEvict);
   caller.unconfirmed =
       client.core->config().reads == Reads::kLocal || client.core->MayAnswerReadsEarly();
   if (client.tracking != nullptr) {

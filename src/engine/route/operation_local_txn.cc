@@ -157,8 +157,7 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
         if (other == partition) continue;
         Turns& turns = other->runs().turns();
         if (gives_way) turns.GiveWay(origin);
-        if (waits_for_fiber)
-          turns.NoteWaitsElsewhere(origin, held_, other->host()->clock().MonotonicNs());
+        if (waits_for_fiber) turns.NoteWaitsElsewhere(origin, held_);
       }
       return false;
     }

@@ -73,6 +73,14 @@ void LongRuns::Hold(std::string connection, HeldRequest request) {
       turns_.NoteCalled(place, host_->clock().MonotonicNs(), is_late, !suspended());
       if (turns_.kept_until_ns() != 0) host_->ContinueSoon(partition_);
     };
+  } else if (request.goes_first) {
+    // It is a step of a distributed transaction.
+    request.task = [this, step = std::move(request.task)]() mutable {
+      step();
+      if (suspended() || turns_.kept_until_ns() != 0) return;
+      turns_.NoteStep(host_->clock().MonotonicNs());
+      if (turns_.kept_until_ns() != 0) host_->ContinueSoon(partition_);
+    };
   }
   partition_->queue().Add(std::move(connection), std::move(request), {awaited::Fiber()});
 }
@@ -314,7 +322,7 @@ void LongRuns::ServeHeld() {
 
 void LongRuns::Continue() {
   if (run_ == nullptr && turns_.kept_until_ns() != 0 &&
-      turns_.GoesOn(host_->clock().MonotonicNs())) {
+      turns_.GoesOn(host_->clock().MonotonicNs(), partition_->has_latches())) {
     return host_->ContinueSoon(partition_);
   }
   // Behind a run over several partitions others are served here; see Answer.
@@ -370,6 +378,7 @@ std::unique_ptr<FiberRun> LongRuns::Release() {
 void LongRuns::Answer() {
   // Finish serves others, and one of them may need the other stack.
   const std::unique_ptr<FiberRun> ended = Release();
+  turns_.NoteLongRun(ended->began_ns, host_->clock().MonotonicNs());
   LocalTxn* const local_txn = ended->local_txn.get();
   if (local_txn != nullptr) {
     for (Partition* const partition : local_txn->partitions()) {

@@ -275,10 +275,10 @@ void Latches::Remove(const TxnId& id) {
   }
 }
 
-std::vector<TxnId> Latches::EndedBy(int64_t ms) const {
+std::vector<TxnId> Latches::GivenUntil(int64_t ms) const {
   std::vector<TxnId> ids;
   for (const auto& [id, latch] : latched_) {
-    if (latch.until_ms <= ms) ids.push_back(id);
+    if (latch.since_ms <= ms) ids.push_back(id);
   }
   return ids;
 }

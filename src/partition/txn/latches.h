@@ -48,7 +48,6 @@ class Latches {
     TxnTicket ticket = {};
     uint64_t seen = 0;     // the last entry that has touched the latched keys
     int64_t since_ms = 0;  // monotonic
-    int64_t until_ms = 0;  // the same; see LatchLifetime
     // How many requests waited for the latched keys at the grant, and those keys if any did.
     std::vector<TxnKey> keys = {};
     uint64_t waiters = 0;
@@ -111,8 +110,8 @@ class Latches {
   void Add(const TxnId& id, Latch latch);
   // Removes the latch. Wake has to follow, unless an intent has taken the latch's place.
   void Remove(const TxnId& id);
-  // The transactions whose latches end at or before this monotonic time.
-  std::vector<TxnId> EndedBy(int64_t ms) const;
+  // The transactions whose latches were granted at or before this monotonic time.
+  std::vector<TxnId> GivenUntil(int64_t ms) const;
   void NoteStuck(const TxnId& id) { stuck_.insert(id); }
   void NoteEnded(const TxnId& id) { stuck_.erase(id); }
   // Makes IsCalm true for `ms`; 0 ends that.

@@ -46,7 +46,9 @@ data::WriteSet Participant::IntentWriteSet(const TxnId& id) const {
 }
 
 Admission Participant::Admit(const Origin& origin, const TxnMessage& message) const {
-  Admission admission = partition_->AdmitInOrder(origin, {}, Partition::Company::kNone);
+  Origin of_step = origin;
+  of_step.is_step = true;
+  Admission admission = partition_->AdmitInOrder(of_step, {}, Partition::Company::kNone);
   if (!admission.runs()) return admission;
   using Verdict = Admission::Verdict;
   const auto after = [&origin](const Obstacle& obstacle) {
@@ -92,10 +94,6 @@ void Participant::Take(const PeerRequest& request, Done done) {
   const NamedAttempt attempt = request.attempt();
   const std::string_view refusal = partition_->WhyRefused(0);
   if (!refusal.empty()) return done(PeerReply::Error(refusal));
-  // Another participant sends TxnCheck also for a coordinator that is gone.
-  if (!std::holds_alternative<TxnCheck>(message.step)) {
-    latch_lifetime_.NoteStep(message.id, host_->clock().MonotonicMs());
-  }
   partition_->NoteBegin();
   Result result;
   std::visit([&](const auto& step) { Do(message.id, step, &result); }, message.step);
@@ -229,7 +227,6 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
   answer.ticket = {partition_->leadership().term(), partition_->revisions_->NextAt(host_->NowMs())};
   given.ticket = answer.ticket;
   given.since_ms = host_->clock().MonotonicMs();
-  given.until_ms = latch_lifetime_.EndOfNew(given.since_ms);
   given.waiters = WaitersOf(latch.keys);
   if (given.waiters > 0) given.keys = latch.keys;
   if (const auto it = waiters_.find(id.first); it != waiters_.end()) it->second->is_called = false;

@@ -20,7 +20,6 @@
 
 #include "partition/outcome.h"
 #include "partition/reply/gate.h"
-#include "partition/txn/latch_lifetime.h"
 #include "partition/txn/latches.h"
 #include "partition/wait/admission.h"
 #include "request/peer_request.h"
@@ -38,8 +37,8 @@ class Participant {
  public:
   using Done = absl::AnyInvocable<void(PeerReply)>;
 
-  // The usual lifetime of a latch. The transaction has to prepare or commit within it.
-  static constexpr int64_t kLatchMs = LatchLifetime::kUsualMs;
+  // The lifetime of a latch. The transaction has to prepare or commit within it.
+  static constexpr int64_t kLatchMs = 1000;
   // The longest time for which a TxnWait stays unanswered.
   static constexpr int64_t kLongestWaitMs = 5000;
 
@@ -148,7 +147,6 @@ class Participant {
 
   Partition* const partition_;
   PartitionHost* const host_;
-  LatchLifetime latch_lifetime_;
   const Trial* trial_ = nullptr;
   std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;  // by TxnId::first
   std::map<TxnId, Open> open_;

@@ -35,12 +35,11 @@ void Participant::Tick() {
   // The rest may run requests, and one of them may be suspended.
   const auto may_go_on = [this] { return !partition_->runs().suspended(); };
   Latches& latches = partition_->latches();
-  for (const TxnId& id : latches.EndedBy(now_ms)) {
+  for (const TxnId& id : latches.GivenUntil(now_ms - kLatchMs)) {
     if (!may_go_on()) return;
     // It may have been prepared, or given anew.
     const Latches::Latch* const latch = latches.Find(id);
-    if (latch == nullptr || latch->until_ms > now_ms) continue;
-    latch_lifetime_.NoteLapsed(id, latch->since_ms);
+    if (latch == nullptr || latch->since_ms > now_ms - kLatchMs) continue;
     latches.Remove(id);
     latches.Wake(id);
   }

@@ -9,35 +9,42 @@ namespace {
 // meanwhile: so it is twice as long each time, up to this.
 constexpr int64_t kTurnNs = 10'000'000;
 constexpr int64_t kLongestTurnNs = 1'000'000'000;
-// How long it is kept for one that waits at another partition. By default a script refuses others
-// after so long; and what runs there may itself wait for this partition.
-constexpr int64_t kLongestElsewhereNs = 5'000'000'000;
+// A latch lasts a second, and outlasts three steps behind runs that are shorter than this.
+constexpr int64_t kRunAgainstLatchNs = 250'000'000;
+// After the last latch. A transaction that has lost a latch elsewhere begins again in this time.
+constexpr int64_t kStepTurnNs = 100'000'000;
 
 int64_t NextTurnNs(int64_t last_ns) { return std::clamp(2 * last_ns, kTurnNs, kLongestTurnNs); }
 
 }  // namespace
 
-bool Turns::GoesOn(int64_t now_ns) {
-  const bool is_awaited = kept_until_ns_ != 0 && !waits_elsewhere_.expired() &&
-                          now_ns - elsewhere_since_ns_ < kLongestElsewhereNs;
-  if (is_awaited) kept_until_ns_ = std::max(kept_until_ns_, now_ns + kTurnNs);
+void Turns::BeginTurn(Whose whose, int64_t until_ns) {
+  whose_ = whose;
+  kept_until_ns_ = until_ns;
+  waits_elsewhere_.reset();
+}
+
+bool Turns::GoesOn(int64_t now_ns, bool has_latches) {
+  const bool is_for_steps = whose_ == Whose::kSteps;
+  const bool is_awaited = is_for_steps ? has_latches : !waits_elsewhere_.expired();
+  if (kept_until_ns_ != 0 && is_awaited) {
+    kept_until_ns_ = std::min(now_ns + (is_for_steps ? kStepTurnNs : kTurnNs), credit_until_ns_);
+  }
   if (now_ns >= kept_until_ns_) EndTurn();
   return kept_until_ns_ != 0;
+}
+
+void Turns::NoteLongRun(int64_t began_ns, int64_t now_ns) {
+  last_run_ns_ = now_ns - began_ns;
+  credit_until_ns_ = now_ns + 2 * last_run_ns_;
 }
 
 void Turns::NoteCalled(const ReplyAddress& place, int64_t now_ns, bool is_late, bool is_free) {
   Call& call = called_[ClientOf(place)];
   call = {now_ns, is_late ? NextTurnNs(call.kept_ns) : 0};
   if (!is_late || !is_free) return;
+  BeginTurn(Whose::kRequest, now_ns + call.kept_ns);
   expected_ = ClientOf(place);
-  kept_until_ns_ = now_ns + call.kept_ns;
-  waits_elsewhere_.reset();
-}
-
-void Turns::NoteWaitsElsewhere(const Origin& origin, std::weak_ptr<char> waits, int64_t now_ns) {
-  if (kept_until_ns_ == 0 || !IsKeptFor(origin)) return;
-  waits_elsewhere_ = std::move(waits);
-  elsewhere_since_ns_ = now_ns;
 }
 
 std::shared_ptr<char> Turns::PinCall(const ReplyAddress& place) {
@@ -46,6 +53,10 @@ std::shared_ptr<char> Turns::PinCall(const ReplyAddress& place) {
   auto pin = std::make_shared<char>();
   it->second.pin = pin;
   return pin;
+}
+
+void Turns::NoteWaitsElsewhere(const Origin& origin, std::weak_ptr<char> waits) {
+  if (IsKeptFor(origin)) waits_elsewhere_ = std::move(waits);
 }
 
 void Turns::GiveWay(const Origin& origin) {
@@ -57,15 +68,19 @@ void Turns::NoteCame(const Origin& origin) {
   GiveWay(origin);
 }
 
+void Turns::NoteStep(int64_t now_ns) {
+  if (kept_until_ns_ != 0 || last_run_ns_ < kRunAgainstLatchNs || now_ns >= credit_until_ns_)
+    return;
+  BeginTurn(Whose::kSteps, std::min(now_ns + kStepTurnNs, credit_until_ns_));
+}
+
 void Turns::NoteFree(int64_t now_ns) {
   absl::erase_if(called_, [now_ns](const auto& one) {
     return one.second.pin.expired() && now_ns - one.second.at_ns > 2 * kLongestTurnNs;
   });
   if (!std::exchange(script_wants_, false)) return;
   for_script_ns_ = NextTurnNs(for_script_ns_);
-  expected_.reset();
-  waits_elsewhere_.reset();
-  kept_until_ns_ = now_ns + for_script_ns_;
+  BeginTurn(Whose::kScript, now_ns + for_script_ns_);
 }
 
 }  // namespace holdfast::engine

@@ -75,6 +75,7 @@ struct Origin {
   std::string_view address;         // for another node's client: its address there
   bool is_multi_partition = false;  // as HeldRequest's
   bool in_local_txn = false;        // a script of the request may use any key of the partition
+  bool is_step = false;             // of a distributed transaction
 
   std::string Name() const;
 };

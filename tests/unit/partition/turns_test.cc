@@ -58,19 +58,42 @@ TEST_CASE("a late request is remembered while it is queued, and forgotten when i
   }
 }
 
-TEST_CASE("a turn lasts while its request waits at another partition, but not for ever") {
-  constexpr int64_t kSecondNs = 1'000'000'000;
-  enum Case { kGoesOnWaiting, kIsCalledThere, kOfAnother };
-  for (const Case what : {kGoesOnWaiting, kIsCalledThere, kOfAnother}) {
+constexpr int64_t kSecondNs = 1'000'000'000;
+
+TEST_CASE("a turn lasts while its request waits at another partition, as far as the credit goes") {
+  enum Case { kGoesOnWaiting, kIsCalledThere, kOfAnother, kAfterShortRun };
+  for (const Case what : {kGoesOnWaiting, kIsCalledThere, kOfAnother, kAfterShortRun}) {
+    CAPTURE(what);
     Turns turns;
-    turns.NoteCalled(WideOf(1).place, kSomeTimeNs, /*is_late=*/true, /*is_free=*/true);
+    turns.NoteLongRun(what == kAfterShortRun ? kSecondNs - 30 * kSomeTimeNs : 0, kSecondNs);
+    turns.NoteCalled(WideOf(1).place, kSecondNs, /*is_late=*/true, /*is_free=*/true);
     auto waits = std::make_shared<char>();
-    turns.NoteWaitsElsewhere(WideOf(what == kOfAnother ? 2 : 1), waits, kSomeTimeNs);
-    CHECK(turns.GoesOn(2 * kSecondNs) == (what != kOfAnother));
+    turns.NoteWaitsElsewhere(WideOf(what == kOfAnother ? 2 : 1), waits);
+    const auto goes_on = [&](int64_t ms) { return turns.GoesOn(ms * kSomeTimeNs, false); };
+    CHECK(goes_on(1050) == (what != kOfAnother));
+    CHECK(goes_on(2000) == (what == kGoesOnWaiting || what == kIsCalledThere));
     if (what == kIsCalledThere) waits.reset();
-    CHECK(turns.GoesOn(2 * kSecondNs + kSomeTimeNs) == (what != kOfAnother));
-    CHECK(turns.GoesOn(3 * kSecondNs) == (what == kGoesOnWaiting));
-    CHECK_FALSE(turns.GoesOn(6 * kSecondNs));
+    CHECK(goes_on(2001) == (what == kGoesOnWaiting || what == kIsCalledThere));
+    CHECK(goes_on(2999) == (what == kGoesOnWaiting));
+    CHECK_FALSE(goes_on(3000));
+  }
+}
+
+TEST_CASE("steps get a turn after a run that endangers latches, and keep it while there are any") {
+  const Origin step{.place = {}, .address = {}, .is_step = true};
+  Turns turns;
+  turns.NoteLongRun(kSecondNs - 100 * kSomeTimeNs, kSecondNs);
+  turns.NoteStep(kSecondNs);
+  CHECK(turns.kept_until_ns() == 0);
+  for (const bool stay : {false, true}) {
+    turns.NoteLongRun(0, kSecondNs);
+    turns.NoteStep(kSecondNs);
+    CHECK(turns.IsKeptFor(step));
+    CHECK_FALSE(turns.IsKeptFor(WideOf(1)));
+    CHECK(turns.GoesOn(1500 * kSomeTimeNs, /*has_latches=*/true));
+    CHECK(turns.GoesOn(1550 * kSomeTimeNs, /*has_latches=*/false));
+    CHECK(turns.GoesOn(2000 * kSomeTimeNs, stay) == stay);
+    CHECK_FALSE(turns.GoesOn(3 * kSecondNs, /*has_latches=*/true));
   }
 }
 
