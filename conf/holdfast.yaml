@@ -228,8 +228,8 @@ flush-interval-ms: 5000
 flush-max-bytes: 64mb
 
 # Changes of this size become a file of LevelDB at once, without passing its log and its write
-# buffer. It is lowered to fit maxmemory. 0: none do. (bytes; 0 to 16mb)
-flush-table-bytes: 8mb
+# buffer. It is lowered to fit maxmemory. 0: none do. (bytes; 0 to 1gb)
+flush-table-bytes: 32mb
 
 # Changes of a core that LevelDB hasn't taken yet; when there are more, writes wait. At its default,
 # it is lowered to fit maxmemory. (bytes; 1mb to 64gb)

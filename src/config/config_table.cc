@@ -305,10 +305,10 @@ constexpr Option kOptions[] = {
      .meaning = "Changes of this size are written to LevelDB before the interval is over.",
      .min = 64 * 1024, .max = 1024 * kMiB, .field = &Config::flush_max_bytes},
     {.section = kData, .name = "flush-table-bytes", .type = OptionType::kMemory,
-     .default_value = "8mb", .unit = "bytes",
+     .default_value = "32mb", .unit = "bytes",
      .meaning = "Changes of this size become a file of LevelDB at once, without passing its log and "
                 "its write buffer. It is lowered to fit maxmemory. 0: none do.",
-     .min = 0, .max = 16 * kMiB, .field = &Config::flush_table_bytes},
+     .min = 0, .max = 1024 * kMiB, .field = &Config::flush_table_bytes},
     {.section = kData, .name = "persist-queue-limit", .type = OptionType::kMemory,
      .default_value = "256mb", .unit = "bytes",
      .meaning = "Changes of a core that LevelDB hasn't taken yet; when there are more, writes "

@@ -89,7 +89,7 @@ class Rounds:
             "cores": self.cores[self.number % len(self.cores)],
             "flush_interval_ms": pick([1, 10, 100, 1000, 60_000]),
             "flush_max_bytes": pick(["64kb", "1mb", "32mb"]),
-            "flush_table_bytes": pick([1, 1, "16kb", "8mb"]),
+            "flush_table_bytes": pick([1, 1, "16kb", "32mb"]),
             "wal_segment_bytes": pick(["64kb", "64kb", "512kb", "64mb"]),
             "durability": pick(["fsync", "fsync", "fsync", "os"]),
         }

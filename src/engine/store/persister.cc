@@ -185,19 +185,20 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
   CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
 }
 
+// Under a light load the write buffer gathers several jobs in one table, which means fewer tables.
 void Persister::SizeBatches(const Slot& slot, data::PersistJob* job) const {
+  // So does a large job that changes few keys.
+  constexpr uint64_t kSmallTableBytes = uint64_t{8} << 20;
   const MemoryBudget& budget = core_->budget();
-  const uint64_t table_bytes = core_->config().flush_table_bytes;
+  uint64_t least_bytes = core_->config().flush_table_bytes;
+  // What fills half of one of the two write buffers would soon be in a table anyway.
+  if (budget.write_buffers != 0) least_bytes = std::min(least_bytes, budget.write_buffers / 4);
   // On a full disk tables wait, while LevelDB's log may use the reserve (storage/fs/disk_room.h).
   // The store has to go on then, so that the log's files can be removed.
-  const bool makes_tables = table_bytes != 0 && slot.store->TakesTables() && !core_->DiskIsFull();
+  const bool makes_tables =
+      job->bytes >= least_bytes && slot.store->TakesTables() && !core_->DiskIsFull();
   job->batch_bytes = budget.batch;
-  job->table_bytes = makes_tables ? table_bytes : 0;
-  // A batch that fills half of a write buffer would soon be in a table anyway. There are two
-  // buffers.
-  if (budget.write_buffers != 0) {
-    job->table_bytes = std::min(job->table_bytes, budget.write_buffers / 4);
-  }
+  job->table_bytes = makes_tables ? std::min(least_bytes, kSmallTableBytes) : 0;
 }
 
 uint64_t Persister::FoldLimit() const {
