@@ -37,10 +37,11 @@ MemoryBudget BudgetOf(const Config& config, uint64_t cores, uint64_t partitions)
   // A payload moves on from the log to the queue, so the two rarely fill at once.
   lower(&budget.undurable, 3 * eighth);
   // Tables are made straight from the queue, and larger ones mean fewer compactions. So the queue
-  // gets most of the share of the write buffers, which only small batches pass then.
+  // gets a part of the share of the write buffers, which only small batches pass then. Another part
+  // is left for sorting: with small values a larger queue takes the process beyond its bound.
   const bool makes_tables = config.flush_table_bytes != 0;
   if (budget.queue == defaults.persist_queue_limit_bytes) {
-    lower(&budget.queue, (makes_tables ? 5 : 3) * eighth);
+    lower(&budget.queue, (makes_tables ? 4 : 3) * eighth);
   }
   budget.write_buffers = std::max((makes_tables ? 1 : 3) * eighth, kLeastShare);
   lower(&budget.batch, eighth);
