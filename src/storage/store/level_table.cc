@@ -29,7 +29,10 @@ class TableChanges {
     batch.ForEach([this](std::string_view key, const std::string_view* value) {
       of_batch_.push_back({key, value == nullptr ? std::string_view() : *value, value == nullptr});
     });
-    std::ranges::stable_sort(of_batch_, std::greater(), &StoreChange::key);
+    // A batch has its changes in one string, so a later one has a higher address.
+    std::ranges::sort(of_batch_, [](const StoreChange& a, const StoreChange& b) {
+      return a.key != b.key ? a.key > b.key : a.key.data() < b.key.data();
+    });
   }
 
   // The change of the next key; null at the end. Valid as long as this object.
@@ -259,6 +262,7 @@ leveldb::Status BuildTableWithOffer(const std::string& directory, leveldb::Env* 
   const std::optional<uint64_t> mark = FindTableMark(buffer);
   TableChanges* const changes = mark.has_value() ? TableOffers::All().BeginReading(env) : nullptr;
   if (changes == nullptr) return BuildTableOfLevelDb(directory, env, options, cache, buffer, file);
+  CHECK(mark.has_value());
   BufferWithChanges records(buffer, changes, *mark);
   const leveldb::Status status =
       BuildTableOfLevelDb(directory, env, options, cache, &records, file);

@@ -244,6 +244,7 @@ TEST_CASE("tables are whole and in order beside another writer, a reader and com
     CHECK((store->Get("z", &value).ok() && value == number));
   }
   is_over = true;
+  compactions.get();
   CHECK(torn_reads.get() == 0);
   const std::string last_of_other = std::to_string(other_writer.get());
   std::string value;
