@@ -321,9 +321,11 @@ void LongRuns::ServeHeld() {
 }
 
 void LongRuns::Continue() {
-  if (run_ == nullptr && turns_.kept_until_ns() != 0 &&
-      turns_.GoesOn(host_->clock().MonotonicNs(), partition_->has_latches())) {
-    return host_->ContinueSoon(partition_);
+  if (run_ == nullptr && turns_.kept_until_ns() != 0) {
+    const bool has_latch =
+        !partition_->latches().GivenUntil(turns_.kept_until_ns() / 1'000'000).empty();
+    if (turns_.GoesOn(host_->clock().MonotonicNs(), has_latch))
+      return host_->ContinueSoon(partition_);
   }
   // Behind a run over several partitions others are served here; see Answer.
   if ((run_ == nullptr || run_->busy) && (misses_tick_ || IsAwaited())) ServeHeld();

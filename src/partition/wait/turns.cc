@@ -11,7 +11,7 @@ constexpr int64_t kTurnNs = 10'000'000;
 constexpr int64_t kLongestTurnNs = 1'000'000'000;
 // A latch lasts a second, and outlasts three steps behind runs that are shorter than this.
 constexpr int64_t kRunAgainstLatchNs = 250'000'000;
-// After the last latch. A transaction that has lost a latch elsewhere begins again in this time.
+// A transaction that has lost a latch elsewhere begins again in this time.
 constexpr int64_t kStepTurnNs = 100'000'000;
 
 int64_t NextTurnNs(int64_t last_ns) { return std::clamp(2 * last_ns, kTurnNs, kLongestTurnNs); }
@@ -24,12 +24,10 @@ void Turns::BeginTurn(Whose whose, int64_t until_ns) {
   waits_elsewhere_.reset();
 }
 
-bool Turns::GoesOn(int64_t now_ns, bool has_latches) {
-  const bool is_for_steps = whose_ == Whose::kSteps;
-  const bool is_awaited = is_for_steps ? has_latches : !waits_elsewhere_.expired();
-  if (kept_until_ns_ != 0 && is_awaited) {
-    kept_until_ns_ = std::min(now_ns + (is_for_steps ? kStepTurnNs : kTurnNs), credit_until_ns_);
-  }
+bool Turns::GoesOn(int64_t now_ns, bool has_latch_of_turn) {
+  if (kept_until_ns_ == 0) return false;
+  if (whose_ == Whose::kSteps && has_latch_of_turn && now_ns < credit_until_ns_) return true;
+  if (!waits_elsewhere_.expired()) kept_until_ns_ = std::min(now_ns + kTurnNs, credit_until_ns_);
   if (now_ns >= kept_until_ns_) EndTurn();
   return kept_until_ns_ != 0;
 }

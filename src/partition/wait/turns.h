@@ -34,8 +34,9 @@ class Turns {
            expected_ == ClientOf(origin.place);
   }
   void EndTurn() { kept_until_ns_ = 0; }
-  // Ends the turn if its time is over. Returns whether it goes on.
-  bool GoesOn(int64_t now_ns, bool has_latches);
+  // Ends the turn if its time is over. Returns whether it goes on. `has_latch_of_turn`: there is a
+  // latch that was granted before kept_until_ns().
+  bool GoesOn(int64_t now_ns, bool has_latch_of_turn);
   // Notes the end of a run that was suspended.
   void NoteLongRun(int64_t began_ns, int64_t now_ns);
 
@@ -56,8 +57,8 @@ class Turns {
   void NoteCame(const Origin& origin);
 
   // A step of a distributed transaction has run after waiting for the fiber. If its latch wouldn't
-  // outlast a few such waits, steps get the turn while there are latches. REQUIRES: nothing is
-  // suspended.
+  // outlast a few such waits, steps get a short turn, which goes on while a latch of that time
+  // lasts. REQUIRES: nothing is suspended.
   void NoteStep(int64_t now_ns);
 
   // A script of another partition waits until this one is free.

@@ -5,9 +5,8 @@
 //
 //   1. The deletion of a reserved key, the mark, is written. It takes one sequence number.
 //   2. The write buffer is closed, so LevelDB calls leveldb::BuildTable for it.
-//   3. The linker sends that call here (--wrap, see the Makefile). The batch replaces the mark,
-//   with
-//      the mark's sequence number, which is above those of the buffer's other records.
+//   3. The linker sends that call here (--wrap, see the Makefile). The batch replaces the mark.
+//      It gets the mark's sequence number, which is above those of the buffer's other records.
 //   4. LevelDB syncs the table and names it in its manifest, as any other. No format changes.
 //
 // Readers and a crash see all of the batch from the end of step 4, and nothing before. A crash in

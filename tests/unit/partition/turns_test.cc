@@ -79,7 +79,8 @@ TEST_CASE("a turn lasts while its request waits at another partition, as far as 
   }
 }
 
-TEST_CASE("steps get a turn after a run that endangers latches, and keep it while there are any") {
+TEST_CASE(
+    "steps get a turn after a run that endangers latches, and keep it while its latches last") {
   const Origin step{.place = {}, .address = {}, .is_step = true};
   Turns turns;
   turns.NoteLongRun(kSecondNs - 100 * kSomeTimeNs, kSecondNs);
@@ -90,10 +91,10 @@ TEST_CASE("steps get a turn after a run that endangers latches, and keep it whil
     turns.NoteStep(kSecondNs);
     CHECK(turns.IsKeptFor(step));
     CHECK_FALSE(turns.IsKeptFor(WideOf(1)));
-    CHECK(turns.GoesOn(1500 * kSomeTimeNs, /*has_latches=*/true));
-    CHECK(turns.GoesOn(1550 * kSomeTimeNs, /*has_latches=*/false));
+    CHECK(turns.GoesOn(1050 * kSomeTimeNs, /*has_latch_of_turn=*/false));
+    CHECK(turns.GoesOn(1500 * kSomeTimeNs, /*has_latch_of_turn=*/true));
     CHECK(turns.GoesOn(2000 * kSomeTimeNs, stay) == stay);
-    CHECK_FALSE(turns.GoesOn(3 * kSecondNs, /*has_latches=*/true));
+    CHECK_FALSE(turns.GoesOn(3 * kSecondNs, /*has_latch_of_turn=*/true));
   }
 }
 
