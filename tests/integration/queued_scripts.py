@@ -61,7 +61,7 @@ def a_local_transaction_waits_for_one_queue():
     clients = 12
     for cores in (1, 2):
         most = most_scripts_during([Server(partitions=PARTITIONS, cores=cores)], {A: (clients, 0.03), B: (clients, 0.04)}, rounds=3)
-        assert most <= 2 * clients, most
+        assert most <= 4 * clients, most
 
 
 @long

@@ -35,8 +35,13 @@ void Participant::Tick() {
   // The rest may run requests, and one of them may be suspended.
   const auto may_go_on = [this] { return !partition_->runs().suspended(); };
   Latches& latches = partition_->latches();
+  // While the partition is kept free for its latches, they hold up nobody else.
+  const Turns& turns = partition_->runs().turns();
+  const bool keeps_latches =
+      turns.kept_until_ns() != 0 && turns.IsKeptFor({.place = {}, .address = {}, .is_step = true});
   for (const TxnId& id : latches.GivenUntil(now_ms - kLatchMs)) {
     if (!may_go_on()) return;
+    if (keeps_latches) break;
     // It may have been prepared, or given anew.
     const Latches::Latch* const latch = latches.Find(id);
     if (latch == nullptr || latch->since_ms > now_ms - kLatchMs) continue;
