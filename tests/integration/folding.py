@@ -66,18 +66,18 @@ def a_backup_and_a_split_get_what_is_only_folded():
 
 
 @test
-def one_snapshot_is_enough_for_a_node_that_lacks_folded_entries():
+def a_node_that_lags_gets_folded_entries_from_the_log():
     nodes = cluster(cluster_log_retention="1mb", **LATE)
     leader, away = nodes[0], nodes[2]
     lead_all(leader, 1)
     away.kill()
     write_rounds(leader, 30)
-    has_folded(leader)
+    has_folded(nodes[1])
     before = away.log_text().count("is the snapshot")
     away.start()
     goal = int(raft(leader)["commit"])
     wait_for("it has caught up", lambda: int(raft(away)["commit"]) >= goal)
-    equal(away.log_text().count("is the snapshot"), before + 1)
+    equal(away.log_text().count("is the snapshot"), before)
     lead_all(away, 1)
     has_rounds(away, 30)
 
@@ -89,6 +89,7 @@ def a_node_that_joins_gets_what_is_only_folded():
     has_folded(first)
     second = node(first, **LATE)
     wait_for("it votes", lambda: voters(second, 2))
+    equal(second.log_text().count("partition 0: its state is the snapshot"), 1)
     lead_all(second, 1)
     has_rounds(second, 30)
 

@@ -149,7 +149,8 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
     Admission admission =
         partition->Admit(origin, requests, /*passes_script=*/false, request.watched);
     if (admission.waits() && may_wait) {
-      const bool waits_for_fiber = admission.verdict == Admission::Verdict::kFiber;
+      const bool waits_for_run =
+          admission.verdict == Admission::Verdict::kFiber && partition->runs().suspended();
       // If the partition is kept for another request, that one may need the others next.
       const bool gives_way = partition->runs().turns().kept_until_ns() != 0;
       HoldAt(partition, std::move(admission));
@@ -157,7 +158,7 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
         if (other == partition) continue;
         Turns& turns = other->runs().turns();
         if (gives_way) turns.GiveWay(origin);
-        if (waits_for_fiber) turns.NoteWaitsElsewhere(origin, held_);
+        if (waits_for_run) turns.NoteWaitsElsewhere(origin, held_);
       }
       return false;
     }
@@ -193,11 +194,13 @@ void Operation::HoldAt(Partition* partition, Admission admission) {
   };
   const ReplyAddress place{reply.core, reply.client, 0};
   const auto has_called = [&place](Partition* one) { return one->runs().turns().WasCalled(place); };
+  // Behind an earlier request of its client it can't use a turn (Admit).
+  const bool is_late = Previous() == nullptr && std::ranges::any_of(partitions_, has_called);
   partition->Hold(
       std::move(admission),
       {place, std::move(wake), HeldCharge(&host_.held_bytes(reply.core), request.MemoryBytes()),
        /*is_multi_partition=*/true,
-       /*goes_first=*/std::ranges::any_of(partitions_, has_called)});
+       /*goes_first=*/is_late});
 }
 
 // ---- Waiting for keys

@@ -34,6 +34,19 @@ uint64_t LiveBytes(const Partition& partition) {
   return partition.keyspace().MemoryBytes() + partition.keyspace().MiddleBytes();
 }
 
+// The last entry that all other members have. Only a leader knows of any that they lack.
+uint64_t LastAtAllMembers(const raft::Group& group) {
+  const raft::Membership& members = group.membership();
+  uint64_t last = UINT64_MAX;
+  for (const auto* nodes : {&members.voters, &members.outgoing, &members.learners}) {
+    for (const raft::NodeId node : *nodes) {
+      const std::optional<raft::PeerStatus> status = group.StatusOf(node);
+      if (status.has_value()) last = std::min(last, status->match);
+    }
+  }
+  return last;
+}
+
 }  // namespace
 
 Persister::Persister(Core* core)
@@ -237,8 +250,12 @@ void Persister::Folded(Slot* slot, data::PersistJob job) {
   --writing_;
   data::AppendJob(&job, std::move(slot->pending));
   slot->pending = std::move(job);
-  // Only memory forgets them. A snapshot has to wait for the store then (Snapshots::Send).
-  slot->partition->replica()->Compact(slot->pending.folded.last_index);
+  // Only memory forgets them. A snapshot has to wait for the store then (Snapshots::Send). What a
+  // member lacks stays until it is written, or any moment of lag would cost a snapshot.
+  replica::Replica* const replica = slot->partition->replica();
+  const uint64_t unneeded =
+      std::min(slot->pending.folded.last_index, LastAtAllMembers(replica->group()));
+  if (unneeded > slot->stored_index) replica->Compact(unneeded);
   // What has found the store busy meanwhile.
   if (slot->missed_write || WriteIsDue(*slot)) WriteAllowed(slot);
   CheckWaiters();
