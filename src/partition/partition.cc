@@ -40,6 +40,12 @@ uint64_t ClientToMark(const Request& request, const Caller& caller) {
   return request.command->route == Route::kPartition ? 0 : caller.client;
 }
 
+// The monotonic time at which a command begins. `shared` may be null.
+int64_t BeginOf(SharedWork* shared, const PartitionHost& host) {
+  const int64_t last_end_ns = shared == nullptr ? 0 : std::exchange(shared->clock_ns, 0);
+  return last_end_ns != 0 ? last_end_ns : host.clock().MonotonicNs();
+}
+
 Caller WithErrorCounted(Caller caller) {
   caller.error_counted = true;
   return caller;
@@ -151,8 +157,7 @@ inline void Partition::BoundReplies(const Caller& caller, size_t begin, resp::Wr
 void Partition::Run(const Request& request, const Caller& caller, const ReplyAddress& address,
                     std::string* out, Outcome* outcome) {
   SharedWork* const shared = std::exchange(outcome->shared, nullptr);
-  int64_t begin_ns = shared == nullptr ? 0 : std::exchange(shared->clock_ns, 0);
-  if (begin_ns == 0) begin_ns = host_->clock().MonotonicNs();
+  const int64_t begin_ns = BeginOf(shared, *host_);
   const size_t begin = out->size();
   resp::Writer writer(out, caller.reply_protocol());
   if (runs_.inside() && (keyspace_->has_cold() || runs_.local_txn() != nullptr)) {
@@ -181,8 +186,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     CHECK(!context.emitted());
     out->resize(begin);
     outcome->may_leave_value = false;
-    RunWithWanted(request, caller, context.wanted(), out, outcome);
-    return;
+    return RunWithWanted(request, caller, context.wanted(), out, outcome);
   }
   BoundReplies(caller, begin, &writer, outcome);
   outcome->leaves_value = context.leaves_value_;
@@ -227,9 +231,8 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (request.command->route == Route::kSession || outcome->deferred) return;
   const int64_t end_ns = host_->clock().MonotonicNs();
   AccountRun(context, end_ns - begin_ns - context.paused_ns_, std::string_view(*out).substr(begin));
-  const bool finishes_at_once =
-      !batch_.full() && !waits_.has_ready_keys() && !request.command->has(kAudited);
-  if (shared != nullptr && finishes_at_once) shared->clock_ns = end_ns;
+  const bool has_more = batch_.full() || waits_.has_ready_keys() || request.command->has(kAudited);
+  if (shared != nullptr && !has_more) shared->clock_ns = end_ns;
 }
 
 inline void Partition::AccountRun(const ExecContext& context, int64_t ns, std::string_view reply) {

@@ -33,8 +33,9 @@ TEST_CASE("the buffers of all cores take a fifth of maxmemory, and the logs a te
         Config config = WithMaxmemory(megabytes);
         config.flush_table_bytes = table_bytes;
         const MemoryBudget budget = BudgetOf(config, cores, /*partitions=*/16);
-        const uint64_t all =
-            budget.queue + budget.batch + budget.folded + budget.write_buffers + budget.block_cache;
+        const uint64_t sorting = table_bytes == 0 ? 0 : config.maxmemory_bytes / 5 / 8 / cores;
+        const uint64_t all = sorting + budget.queue + budget.batch + budget.folded +
+                             budget.write_buffers + budget.block_cache;
         CHECK(all * cores <= config.maxmemory_bytes / 5);
         CHECK(all * cores > config.maxmemory_bytes / 6);
         CHECK((budget.queue > budget.write_buffers) == (table_bytes != 0));

@@ -206,7 +206,8 @@ TEST_CASE("the way of each kind of request, and the next one when that fails") {
 }
 
 TEST_CASE("a way that has failed is followed by a later one, whatever the facts are by then") {
-  constexpr Way kMayFail[] = {Way::kOwnSteps, Way::kCopies, Way::kTogether, Way::kHere, Way::kLockedCore};
+  constexpr Way kMayFail[] = {Way::kOwnSteps, Way::kCopies, Way::kTogether, Way::kHere,
+                              Way::kLockedCore};
   size_t earlier_ways = 0;
   for (const WayRow& row : kWayRows) {
     if ((row.request & kNoPartition) != 0) continue;

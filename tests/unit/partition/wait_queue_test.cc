@@ -68,7 +68,8 @@ class QueueAndList {
     const auto may_run = [this](const Listed& one) {
       return one.reasons.empty() && FirstOf(one.place.client) == &one;
     };
-    const auto first = std::ranges::find_if(list_, [&](const Listed& one) { return one.goes_first && may_run(one); });
+    const auto first = std::ranges::find_if(
+        list_, [&](const Listed& one) { return one.goes_first && may_run(one); });
     return first != list_.end() ? first : std::ranges::find_if(list_, may_run);
   }
   template <typename Predicate>
@@ -92,7 +93,10 @@ class QueueAndList {
     one->pins.push_back(pin);
     one->goes_first = rng_.Chance(1, 4);
     queue_.Add(std::to_string(one->place.client),
-               {.place = one->place, .task = [this, place = one->place] { RunTask(place); }, .goes_first = one->goes_first}, one->reasons, {pin});
+               {.place = one->place,
+                .task = [this, place = one->place] { RunTask(place); },
+                .goes_first = one->goes_first},
+               one->reasons, {pin});
   }
 
   void Arrive() {

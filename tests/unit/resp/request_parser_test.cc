@@ -501,8 +501,9 @@ TEST_CASE("a plain request is taken as the parser takes it, and anything else is
   CHECK(is_taken(whole));
   CHECK(is_taken(whole + whole));
   for (size_t size = 0; size < whole.size(); ++size) CHECK_FALSE(is_taken(whole.substr(0, size)));
-  for (const std::string& other : {"PING\r\n"s, "*0\r\n"s, "*1\r\n$01\r\nx\r\n"s, Encode({"a", "b", "c", "d", "e"}),
-                                   "*1\r\n$18446744073709551617\r\nx\r\n"s}) {
+  for (const std::string& other :
+       {"PING\r\n"s, "*0\r\n"s, "*1\r\n$01\r\nx\r\n"s, Encode({"a", "b", "c", "d", "e"}),
+        "*1\r\n$18446744073709551617\r\nx\r\n"s}) {
     CHECK_FALSE(is_taken(other));
   }
   Rng rng(1);
