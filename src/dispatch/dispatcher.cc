@@ -502,7 +502,7 @@ Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
     taken.bytes += request.bytes;
     goes_on = goes_on && taken.requests < most && !ahead->empty() &&
               ahead->front().simple != nullptr && client->replies.bytes() < most_reply_bytes &&
-              core->command_ns() < until_ns;
+              !client->replies.kept().full() && core->command_ns() < until_ns;
   }
   return taken;
 }

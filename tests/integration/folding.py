@@ -38,6 +38,7 @@ def has_rounds(server: Server, rounds: int) -> None:
 
 def has_folded(server: Server) -> None:
     """Of 30 rounds that the store lacks."""
+    wait_for("all are committed here", lambda: figure(server, "persister_pending_bytes") > 6_000_000)
     wait_for("entries are freed", lambda: figure(server, "mem_log_entries") < 2_000_000)
     assert figure(server, "persister_pending_bytes") > 6_000_000
 
