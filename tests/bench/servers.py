@@ -195,11 +195,13 @@ class Server:
 
 def benchmark_rate(port, requests, clients, pipeline, *args):
     """Requests per second of redis-benchmark."""
-    out = subprocess.run(
+    done = subprocess.run(
         ["redis-benchmark", "-p", str(port), "-c", str(clients), "-P", str(pipeline), "-n",
          str(requests), "--csv", *args],
-        stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=True).stdout
-    if len(lines := out.splitlines()) > 1:
+        capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise SystemExit(f"redis-benchmark failed for {args}: {done.stderr[-500:]}")
+    if len(lines := done.stdout.splitlines()) > 1:
         # From the right, since the first column has the command, with its quotes and commas unescaped.
         row = dict(zip(*(reversed(line.replace('"', "").split(",")) for line in (lines[0], lines[-1]))))
         return float(row["rps"])
