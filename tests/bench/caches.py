@@ -132,5 +132,7 @@ def rolling_restart(options: argparse.Namespace) -> None:
         with nodes[0].client() as c:
             left = sum(c("EXISTS", *(f"kept:{i}" for i in range(first, first + 1000))) for first in range(0, keys, 1000))
         print(f"{left} of {keys} keys of 1 KB are left")
+        for each in nodes if left < keys else ():
+            print(each.log_text())
     finally:
         harness.discard_servers()
