@@ -294,7 +294,7 @@ bool ReadFromCopies(Client* client, const Command& command, Args args) {
   Caller caller;
   caller.protocol = client->protocol;
   caller.no_touch = client->no_touch;
-  caller.no_evict = CallerOf(*client).no_evict;
+  if (client->no_evict) caller.no_evict = CallerOf(*client).no_evict;
   for (size_t i = 0; i < copies.size(); ++i) {
     const Request part{&command, spread.parts[i].args.args(), client->db};
     if (!copies[i]->reads().ReadPart(part, caller, &spread.replies.emplace_back())) return false;

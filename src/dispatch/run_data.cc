@@ -28,7 +28,7 @@ void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t 
   request.db = client->db;
   request.caller.protocol = client->protocol;
   request.caller.no_touch = client->no_touch;
-  request.caller.no_evict = CallerOf(*client).no_evict;
+  if (client->no_evict) request.caller.no_evict = CallerOf(*client).no_evict;
   const bool confirm = core->config().reads != Reads::kLocal;
   core->AtPartition(number, [number, confirm, request = std::move(request)](Core& there) mutable {
     there.FindPartition(number)->reads().ReadAsFollower(std::move(request), confirm);
