@@ -217,6 +217,8 @@ Cluster::Leaving Cluster::HandOver(engine::Core& core, int64_t copy_until_ms) {
     if (successor == raft::kNoNode && term == first_term && !partition->handover().IsWanted()) {
       successor = Successor(group.membership(), view(core), StatusIn(group));
     }
+    // A target that is silent for a moment may still take the rest of the keys.
+    if (successor == raft::kNoNode) successor = partition->handover().copies_to();
     if (successor == raft::kNoNode) continue;
     if (group.standing().transferring_to == raft::kNoNode) {
       Transfer(partition.get(), successor, {.until_ms = copy_until_ms});

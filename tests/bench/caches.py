@@ -111,6 +111,11 @@ def hit_rates(options: argparse.Namespace) -> None:
         print(f"{name:32}{rates[0]:7.1%}{rates[1]:7.1%} with hash tags", flush=True)
 
 
+def count_keys(server, keys: int) -> int:
+    with server.client() as c:
+        return sum(c("EXISTS", *(f"kept:{i}" for i in range(first, first + 1000))) for first in range(0, keys, 1000))
+
+
 def rolling_restart(options: argparse.Namespace) -> None:
     """Each node leads all partitions when it is stopped. Ten clients of another one overwrite keys meanwhile."""
     keys = 2000 if options.smoke else 1_000_000
@@ -120,8 +125,10 @@ def rolling_restart(options: argparse.Namespace) -> None:
             harness.wait_for("it is in memory", lambda: c.config("memory-databases") == "all")
             for first in range(0, keys, 1000):
                 c.pipeline([("SET", f"kept:{i}", b"v" * 1000) for i in range(first, first + 1000)])
+        counts = [count_keys(nodes[0], keys)]
         for stopped in nodes:
             lead_all(stopped, 2)
+            counts.append(count_keys(nodes[0], keys))
             words = [harness.ROOT / "build/release/load", "--port", others(nodes, stopped)[0].port, "--clients", 10]
             words += ["--bytes", 1000, "--seconds", 1 if options.smoke else 15]
             with subprocess.Popen([str(word) for word in words], stdout=subprocess.PIPE, text=True) as writers:
@@ -129,10 +136,9 @@ def rolling_restart(options: argparse.Namespace) -> None:
                 stopped.terminate()
                 print(f"stopped after {time.monotonic() - began:.1f} s; {writers.communicate()[0].strip()}", flush=True)
             stopped.start()
-        with nodes[0].client() as c:
-            left = sum(c("EXISTS", *(f"kept:{i}" for i in range(first, first + 1000))) for first in range(0, keys, 1000))
-        print(f"{left} of {keys} keys of 1 KB are left")
-        for each in nodes if left < keys else ():
-            print(each.log_text())
+            counts.append(count_keys(nodes[0], keys))
+        print(f"{counts[-1]} of {keys} keys of 1 KB are left")
+        if min(counts) < keys:
+            print(f"after the fill, and after each transfer and stop: {counts}", *(each.log_text() for each in nodes), sep="\n")
     finally:
         harness.discard_servers()

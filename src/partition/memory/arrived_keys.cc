@@ -30,6 +30,9 @@ bool ArrivedKeys::PutAside(const Parcel& parcel) {
   // It has come late, by an earlier link.
   if (aside_ != nullptr && parcel.place < next_) return true;
   if (parcel.place != next_) DropAside();
+  if (aside_ == nullptr && parcel.place.number > 0) {
+    LogDropped("a parcel is missing, and only those after it are kept");
+  }
   if (aside_ == nullptr) aside_ = partition_->NewKeyspace();
   next_ = parcel.place.Next();
   bool has_room = true;
