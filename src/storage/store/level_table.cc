@@ -56,11 +56,13 @@ class TableChanges {
     // The bytes are spread over more memory than a cache has.
     constexpr size_t kAhead = 8;
     constexpr size_t kLineBytes = 64;
+    // Behind these the processor has seen that the value is read in order.
+    constexpr size_t kMostFetchedBytes = 1536;
     if (sorted_.size() > kAhead) {
       const StoreChange& later = sorted_[kAhead];
       __builtin_prefetch(later.key.data());
-      __builtin_prefetch(later.value.data());
-      if (later.value.size() > kLineBytes) __builtin_prefetch(later.value.data() + kLineBytes);
+      const size_t fetched = std::min(later.value.size(), kMostFetchedBytes);
+      for (size_t at = 0; at < fetched; at += kLineBytes) __builtin_prefetch(&later.value[at]);
     }
     const StoreChange* const next = &sorted_.front();
     sorted_ = sorted_.subspan(1);
