@@ -110,5 +110,8 @@ inline constexpr uint16_t kProtocolWithParcels = 7;
 inline constexpr uint16_t kProtocolWithCacheDatabases = 7;
 // A request says whether its client is exempt from maxmemory-clients.
 inline constexpr uint16_t kProtocolWithNoEvict = 7;
+// ZMPOP … LEASE and IFSCORE. An older leader couldn't acknowledge a job that a newer one has
+// leased.
+inline constexpr uint16_t kProtocolWithLeasedJobs = 7;
 
 }  // namespace holdfast

@@ -3,6 +3,7 @@
 #include <cmath>
 
 #include "base/numbers.h"
+#include "types/limits.h"
 
 namespace holdfast::commands {
 
@@ -22,6 +23,11 @@ std::string_view ReadTimeout(std::string_view text, int64_t* timeout_ms) {
   if (ms < 0) return "ERR timeout is negative";
   *timeout_ms = static_cast<int64_t>(ms);
   return {};
+}
+
+bool Reject(ExecContext& ctx, std::string_view error) {
+  ctx.Error(error);
+  return false;
 }
 
 }  // namespace
@@ -77,38 +83,41 @@ bool ParsePopFromKeys(ExecContext& ctx, size_t at, std::string_view front, std::
                       PopFromKeys* options, bool takes_due) {
   int64_t keys;
   if (!ParseInt64(ctx.args[at], &keys) || keys <= 0) {
-    ctx.Error("ERR numkeys should be greater than 0");
-    return false;
+    return Reject(ctx, "ERR numkeys should be greater than 0");
   }
   if (static_cast<uint64_t>(keys) > ctx.args.size() - at - 2) {
-    ctx.Error(engine::kSyntaxError);
-    return false;
+    return Reject(ctx, engine::kSyntaxError);
   }
   options->first = at + 1;
   options->end_at = options->first + static_cast<size_t>(keys);
   const std::string_view end = ctx.args[options->end_at];
   options->from_back = EqualsIgnoreCase(end, back);
-  const size_t count_at = options->end_at + 1;
-  options->due =
-      takes_due && count_at < ctx.args.size() && EqualsIgnoreCase(ctx.args.back(), "DUE");
-  const size_t end_of_count = ctx.args.size() - (options->due ? 1 : 0);
-  const bool has_count =
-      count_at + 1 < end_of_count && EqualsIgnoreCase(ctx.args[count_at], "COUNT");
-  if ((!options->from_back && !EqualsIgnoreCase(end, front)) ||
-      (!has_count && count_at != end_of_count)) {
-    ctx.Error(engine::kSyntaxError);
-    return false;
+  if (!options->from_back && !EqualsIgnoreCase(end, front))
+    return Reject(ctx, engine::kSyntaxError);
+  size_t next = options->end_at + 1;
+  const auto follows = [&ctx, &next](std::string_view word, size_t values) {
+    return next + values < ctx.args.size() && EqualsIgnoreCase(ctx.args[next], word);
+  };
+  if (follows("COUNT", 1)) {
+    int64_t count;
+    if (!ParseInt64(ctx.args[next + 1], &count) || count <= 0) {
+      return Reject(ctx, "ERR count should be greater than 0");
+    }
+    options->count = static_cast<uint64_t>(count);
+    next += 2;
   }
-  if (!has_count) return true;
-  int64_t count;
-  if (!ParseInt64(ctx.args[count_at + 1], &count) || count <= 0) {
-    ctx.Error("ERR count should be greater than 0");
-    return false;
+  options->due = takes_due && follows("DUE", 0);
+  if (options->due) ++next;
+  if (takes_due && follows("LEASE", 1)) {
+    if (!options->due)
+      return Reject(ctx, "ERR LEASE needs DUE before it: only due jobs are leased");
+    int64_t& lease_ms = options->lease_ms;
+    if (!ParseInt64(ctx.args[next + 1], &lease_ms) || lease_ms <= 0 || lease_ms > kLongestLeaseMs) {
+      return Reject(ctx, "ERR invalid lease time: give milliseconds, from 1 up to ten years");
+    }
+    next += 2;
   }
-  options->count = static_cast<uint64_t>(count);
-  if (count_at + 2 == end_of_count) return true;
-  ctx.Error(engine::kSyntaxError);
-  return false;
+  return next == ctx.args.size() || Reject(ctx, engine::kSyntaxError);
 }
 
 }  // namespace holdfast::commands

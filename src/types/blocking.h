@@ -51,11 +51,12 @@ struct PopFromKeys {
   size_t end_at = 0;
   bool from_back = false;
   uint64_t count = 1;
-  bool due = false;  // DUE follows
+  bool due = false;      // DUE follows
+  int64_t lease_ms = 0;  // of LEASE, which follows DUE; 0: none
 };
 
-// Reads args[at] on; the names of the ends are `front` and `back`. DUE may follow if `takes_due`.
-// False with the error replied.
+// Reads args[at] on; the names of the ends are `front` and `back`. "DUE [LEASE milliseconds]" may
+// follow if `takes_due`. False with the error replied.
 [[nodiscard]] bool ParsePopFromKeys(engine::ExecContext& ctx, size_t at, std::string_view front,
                                     std::string_view back, PopFromKeys* options,
                                     bool takes_due = false);

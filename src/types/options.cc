@@ -85,6 +85,11 @@ void ErrorExpireTime(ExecContext& ctx) {
   ctx.Error("ERR invalid expire time in '" + engine::FullName(ctx.command) + "' command");
 }
 
+void ErrorChanged(ExecContext& ctx, std::string_view key) {
+  constexpr size_t kMostShown = 1024;
+  ctx.Error("CHANGED " + std::string(key.substr(0, kMostShown)));
+}
+
 bool ResolveTime(ExecContext& ctx, std::string_view amount, bool seconds, bool relative,
                  int64_t* at_ms) {
   int64_t ms;

@@ -51,6 +51,8 @@ Parsed TakeExpiry(engine::ExecContext& ctx, ExpiryOption::Kind extra, size_t* i,
 
 // Replies "invalid expire time" with the command's name.
 void ErrorExpireTime(engine::ExecContext& ctx);
+// What a guard replies when a key isn't as it expects.
+void ErrorChanged(engine::ExecContext& ctx, std::string_view key);
 
 // The condition of a write or deletion. At most one is given.
 struct Condition {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""BZMPOP … DUE: delayed jobs, handed out when their time has come and without polling."""
+"""BZMPOP … DUE: delayed jobs, handed out when their time has come and without polling; and their leases."""
 
 import time
 
@@ -143,6 +143,59 @@ def transactions_and_scripts_take_what_is_due_and_never_wait():
         equal(client("EVAL", script, 1, "jobs"), None)
         docs = client("COMMAND", "DOCS", "bzmpop")[1]
         assert b"DUE" in repr(docs).encode(), docs
+
+
+def multi(client, *commands):
+    return client.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+
+
+def leased(reply) -> tuple[bytes, int]:
+    name, ticket = reply[1][0]
+    return name, int(ticket)
+
+
+@test
+def only_the_latest_worker_commits_its_results():
+    with Server(partitions=4).client() as c:
+        c("ZADD", "jobs", 0, "a")
+        _, first = leased(c(*WAIT, "LEASE", 20))
+        once = ("ONCE", "take", *WAIT, "LEASE", 60_000)
+        _, second = leased(c(*once))
+        assert first + 60_000 <= second <= now_ms() + 60_000
+        equal(leased(c(*once)), (b"a", second))
+        finish = [("INCR", "results"), ("ZREM", "jobs", "a")]
+        equal(str(multi(c, *finish, ("IFSCORE", "jobs", "a", first))), "CHANGED jobs")
+        equal(multi(c, ("IFSCORE", "jobs", "a", second), ("ZINCRBY", "jobs", 5, "a")), ["OK", b"%d" % (second + 5)])
+        for _ in range(2):
+            equal(multi(c, ("ONCE", "done"), *finish, ("IFSCORE", "jobs", "a", second + 5)), ["OK", 1, 1, "OK"])
+        equal(str(multi(c, ("IFSCORE", "jobs", "a", second + 5), *finish)), "CHANGED jobs")
+        equal(c("GET", "results"), b"1")
+
+
+@test
+def a_ticket_is_checked_in_a_set_that_has_left_memory():
+    with Server(**{"resident-memory": 1, "flush-interval-ms": 20}).client() as c:
+        c("ZADD", "jobs", 0, "a", *(word for i in range(2000) for word in (int(now_ms()) + 600_000, f"m{i}")))
+        _, ticket = leased(c(*WAIT, "LEASE", 60_000))
+        for guess, replies in ((ticket - 1, "CHANGED jobs"), (ticket, "['OK', 1]")):
+            wait_for("the jobs have left memory", lambda: int(c.info("memory")["cold_keys"]) == 1)
+            equal(str(multi(c, ("IFSCORE", "jobs", "a", guess), ("INCR", "results"))), replies)
+
+
+@test
+def a_lease_outlives_its_leader():
+    servers = nodes.cluster(3, partitions=1)
+    leader = nodes.leader_of(servers)
+    with nodes.others(servers, leader)[0].client(timeout=60) as c:
+        wait_for("all nodes know leases", lambda: c.ask("ZMPOP", 1, "jobs", "MIN", "DUE", "LEASE", 1) is None)
+        c("ZADD", "jobs", 1, "kept", 2, "dropped")
+        _, kept = leased(c(*WAIT, "LEASE", 600_000))
+        _, dropped = leased(c(*WAIT, "LEASE", 1500))
+        c.send(*WAIT, "LEASE", 600_000)
+        leader.kill()
+        name, again = leased(c.read())
+        assert name == b"dropped" and again >= dropped + 600_000
+        equal([c("IFSCORE", "jobs", "kept", kept), c.error("IFSCORE", "jobs", "dropped", dropped)], ["OK", "CHANGED jobs"])
 
 
 main()

@@ -81,5 +81,20 @@ def collections_that_are_too_large_to_copy_move_no_leader():
     assert are_apart(nodes)
 
 
+@test
+def two_leases_and_their_tickets_need_only_parts_of_a_set():
+    nodes = apart()
+    c, z, size = nodes[0].client(), f"{{{B}}}z", 15_000
+    c(*fill(z, size))
+    lease = ("ZMPOP", 1, z, "MIN", "COUNT", 2, "DUE", "LEASE", 600_000)
+    _, first, second = transaction(c, ("INCR", A), lease, lease)
+    equal([int(name) for name, _ in first[1] + second[1]], [0, 1, 2, 3])
+    name, ticket = second[1][0]
+    finish = multi(("IFSCORE", z, name, ticket), ("ZREM", z, name), ("INCR", A))
+    equal([str(c.pipeline(finish)[-1]) for _ in range(2)], ["['OK', 1, 2]", f"CHANGED {z}"])
+    equal([c("ZCARD", z), c("ZCOUNT", z, size, "+inf"), int(c("BZMPOP", 1, 2, A + "none", *lease[2:])[1][0][0])], [size - 1, 3, 4])
+    assert are_apart(nodes)
+
+
 if __name__ == "__main__":
     main()

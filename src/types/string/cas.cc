@@ -143,9 +143,8 @@ void Ifrev(ExecContext& ctx) {
   // EXEC has asked before it ran anything, and what it does counts as done then.
   for (size_t i = 0; i < revisions.size() && !ctx.caller.guards_asked; ++i) {
     const Key key = ctx.Peek(ctx.args[2 * i + 1]);
-    if ((key ? key.object->revision() : 0) == revisions[i]) continue;
-    constexpr size_t kMostShown = 1024;
-    return ctx.Error("CHANGED " + std::string(key.hashed.key.substr(0, kMostShown)));
+    if ((key ? key.object->revision() : 0) != revisions[i])
+      return ErrorChanged(ctx, key.hashed.key);
   }
   ctx.reply.Ok();
 }

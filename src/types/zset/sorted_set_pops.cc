@@ -1,9 +1,14 @@
 // Taking members from the ends of sorted sets. With DUE, scores are times: a member can be taken
 // from that moment on, and who waits for it is woken then (partition/wait/blocking.h).
+//
+// With LEASE a due member stays, and its score becomes the end of the lease. That score is the
+// worker's ticket for IFSCORE. A due score is at most now, so each lease has a higher ticket than
+// the score before it, whatever the clocks do.
 #include <algorithm>
 #include <cmath>
 
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "types/blocking.h"
 #include "types/options.h"
 #include "types/rows.h"
@@ -47,6 +52,22 @@ std::vector<PoppedMember> PopScored(ExecContext& ctx, Key* key, ZEnd end, uint64
   return popped;
 }
 
+// Gives the first `count` members the score `ticket`. REQUIRES: the key is a sorted set with at
+// least so many.
+std::vector<PoppedMember> LeaseFirst(ExecContext& ctx, Key* key, uint64_t count, double ticket) {
+  std::vector<PoppedMember> leased;
+  leased.reserve(count);
+  WalkRanks(*SortedSetAt(*key), {0, count}, /*reverse=*/false,
+            [&](const SortedSetObject::Member& member) {
+              CHECK(member.score < ticket);
+              leased.emplace_back(member.name, ticket);
+            });
+  SortedSetChange change(ctx, key);
+  for (const auto& [member, score] : leased) change.Put(member, score, /*is_new=*/false);
+  change.Emit("zadd");
+  return leased;
+}
+
 void PopMembers(ExecContext& ctx, ZEnd end) {
   if (ctx.args.size() > 3) {
     ctx.Error(engine::kSyntaxError);
@@ -78,13 +99,15 @@ int64_t DueAt(double score) {
   return static_cast<int64_t>(std::ceil(std::max(score, 1.0)));
 }
 
-// "numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]" from args[at] on. False with the error
-// replied.
+// "numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE [LEASE milliseconds]]" from args[at] on.
+// False with the error replied.
 bool ParseScoredPop(ExecContext& ctx, size_t at, PopFromKeys* options) {
   if (!ParsePopFromKeys(ctx, at, "MIN", "MAX", options, /*takes_due=*/true)) return false;
-  if (!options->due || !options->from_back) return true;
-  ctx.Error("ERR DUE needs MIN: scores are times then, and what is due first is taken first");
-  return false;
+  if (options->due && options->from_back) {
+    ctx.Error("ERR DUE needs MIN: scores are times then, and what is due first is taken first");
+    return false;
+  }
+  return options->lease_ms == 0 || ctx.MayWriteNewRecords(kProtocolWithLeasedJobs);
 }
 
 // The first key that has something to take. `due`: when the first members of those before it, which
@@ -108,8 +131,8 @@ FirstKey FindToPop(ExecContext& ctx, const PopFromKeys& options,
   return FindFirst(ctx, options.first, options.end_at, ObjectType::kSortedSet, has);
 }
 
-// Pops from the key that was found, and replies its name with the members. REQUIRES: first->found
-// is kYes.
+// Pops or leases from the key that was found, and replies its name with the members. REQUIRES:
+// first->found is kYes.
 void PopFound(ExecContext& ctx, const PopFromKeys& options, FirstKey* first) {
   const ZEnd end = options.from_back ? ZEnd::kMax : ZEnd::kMin;
   uint64_t count = options.count;
@@ -118,7 +141,9 @@ void PopFound(ExecContext& ctx, const PopFromKeys& options, FirstKey* first) {
     const auto is_due = [now_ms](const auto& member) { return member.score <= now_ms; };
     count = std::min(count, SortedSetAt(first->key)->CountBefore(is_due));
   }
-  const auto members = PopScored(ctx, &first->key, end, count);
+  const auto ticket = static_cast<double>(ctx.now_ms() + options.lease_ms);
+  const auto members = options.lease_ms > 0 ? LeaseFirst(ctx, &first->key, count, ticket)
+                                            : PopScored(ctx, &first->key, end, count);
   ctx.reply.Array(2);
   ctx.reply.Bulk(ctx.args[first->at]);
   ctx.reply.Array(members.size());
@@ -174,6 +199,18 @@ void Bzmpop(ExecContext& ctx) {
   }
 }
 
+void Ifscore(ExecContext& ctx) {
+  double expected;
+  if (!ParseDouble(ctx.args[3], &expected)) return ctx.Error(engine::kNotFloat);
+  // EXEC has asked before it ran anything, and what it does counts as done then.
+  if (ctx.caller.guards_asked) return ctx.reply.Ok();
+  if (!ctx.MayWriteNewRecords(kProtocolWithLeasedJobs)) return;
+  const SortedSetObject* set;
+  if (!FindSortedSet(ctx, ctx.args[1], &set)) return;
+  if (set == nullptr || set->Score(ctx.args[2]) != expected) return ErrorChanged(ctx, ctx.args[1]);
+  ctx.reply.Ok();
+}
+
 constexpr Row kSortedSetPopRows[] = {
     Row("zpopmin", Zpopmin, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0",
         "key [count]", "Takes members from the bottom of a sorted set",
@@ -197,17 +234,20 @@ constexpr Row kSortedSetPopRows[] = {
         .Timeout(SecondsAt<-1>),
     Row("zmpop", Zmpop, -4, kWrite | kMovableKeys,
         CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
-        "numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
-        "Takes bottom, top or due members from the first sorted set that has any",
+        "numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE [LEASE milliseconds]]",
+        "Takes bottom, top or due members from the first sorted set that has any, or leases them",
         "O(K + count * log N) for K sets of N members")
         .Elements(ElementUse::kCountedEnd),
     Row("bzmpop", Bzmpop, -5, kWrite | kBlocking | kMovableKeys,
         CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
-        "timeout numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
+        "timeout numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE [LEASE milliseconds]]",
         "Does ZMPOP, and waits until there is a member to take",
         "O(K + count * log N) for K sets of N members")
         .Elements(ElementUse::kCountedEnd)
         .Timeout(SecondsAt<1>),
+    Row("ifscore", Ifscore, 4, kReadonly | kFast | kGuard, KeyAt(1, kKeyRo | kKeyAccess), "0.5.0",
+        "key member score", "Makes a transaction do nothing unless a member has this score", "O(1)")
+        .Elements(ElementUse::kNamed),
 };
 
 }  // namespace

@@ -156,6 +156,55 @@ TEST_CASE("thousands of elements that are due together are handed out in several
   CHECK(jobs.bench.Do("EXISTS jobs") == "0");
 }
 
+TEST_CASE("a leased job stays, and is due again with a higher ticket when its lease ends") {
+  Jobs jobs;
+  const auto holds = [&jobs](std::string_view name, int64_t in_ms) {
+    return jobs.bench.Run({"IFSCORE", "jobs", name, std::to_string(jobs.now_ms + in_ms)});
+  };
+  jobs.Add("a", -5);
+  jobs.Add("late", 1000);
+  CHECK(jobs.bench.Do("ZMPOP 1 jobs MIN COUNT 9 DUE LEASE 100") == Job("a", jobs.now_ms + 100));
+  CHECK(holds("a", 100) == "OK");
+  CHECK(holds("a", -5) == "(error) CHANGED jobs");
+  CHECK(holds("missing", 100) == "(error) CHANGED jobs");
+  CHECK(jobs.bench.Do("ZCARD jobs") == "2");
+  const engine::ReplyAddress first = jobs.Wait("BZMPOP 0 1 jobs min due lease 1");
+  const engine::ReplyAddress second = jobs.Wait("BZMPOP 0 1 jobs MIN DUE LEASE 50");
+  CHECK(jobs.NextWake() == 100);
+  jobs.bench.Advance(100);
+  CHECK(jobs.bench.Delivered(first) == Job("a", jobs.now_ms + 101));
+  CHECK(jobs.bench.Delivered(second).empty());
+  jobs.bench.Advance(1);
+  CHECK(jobs.bench.Delivered(second) == Job("a", jobs.now_ms + 151));
+  CHECK(holds("a", 101) == "(error) CHANGED jobs");
+  jobs.bench.Advance(500);
+  CHECK(holds("a", 151) == "OK");  // no other worker has leased it since
+  CHECK(jobs.bench.FollowerAgrees());
+}
+
+TEST_CASE("a wrong lease or ticket changes nothing") {
+  Jobs jobs;
+  jobs.Add("a", -5);
+  const auto error_of = [&jobs](const std::string& line) { return jobs.bench.Do(line).substr(8); };
+  CHECK(error_of("ZMPOP 1 jobs MIN LEASE 5").starts_with("ERR LEASE needs DUE"));
+  CHECK(error_of("ZMPOP 1 jobs MAX DUE LEASE 5").starts_with("ERR DUE needs MIN"));
+  for (const std::string time : {"0", "-1", "1.5", "x", "315360000001"}) {
+    CHECK(error_of("BZMPOP 0 1 jobs MIN DUE LEASE " + time).starts_with("ERR invalid lease time"));
+  }
+  for (const std::string rest : {"DUE LEASE", "DUE LEASE 5 DUE", "DUE LEASE 5 COUNT 1"}) {
+    CHECK(error_of("ZMPOP 1 jobs MIN " + rest) == "ERR syntax error");
+  }
+  CHECK(error_of("LMPOP 1 jobs LEFT DUE LEASE 5") == "ERR syntax error");
+  CHECK(error_of("IFSCORE jobs a nan") == "ERR value is not a valid float");
+  CHECK(error_of("IFSCORE none a 1") == "CHANGED none");
+  jobs.bench.Do("SET text 1");
+  CHECK(error_of("IFSCORE text a 1").starts_with("WRONGTYPE"));
+  jobs.bench.members_read = kProtocolWithLeasedJobs - 1;
+  CHECK(error_of("ZMPOP 1 jobs MIN DUE LEASE 5") == engine::kOldNodes);
+  CHECK(error_of("IFSCORE jobs a 1") == engine::kOldNodes);
+  CHECK(jobs.bench.Do("ZMPOP 1 jobs MIN DUE") == Job("a", jobs.now_ms - 5));
+}
+
 TEST_CASE("MAX has nothing that is due, and nothing waits in a transaction") {
   Jobs jobs;
   CHECK(jobs.bench.Do("ZMPOP 1 jobs MAX DUE").starts_with("(error) ERR DUE needs MIN"));
