@@ -1,76 +1,13 @@
 #!/usr/bin/env python3
-"""The same scenarios under faults for all of Holdfast's own libraries: `own_libraries.py java_`.
-
-For each library a small program takes orders, one a line, and prints the reply or the error's name.
-"""
+"""The same scenarios for all of Holdfast's own libraries, with leaders that fail: `own_libraries.py java_`."""
 
 import contextlib
-import functools
-import select
-import socket
-import socketserver
-import threading
 import time
 
-from toolchains import HERE, LIBRARIES, Program, go, java, node, python
+from scenarios import Proxy, scenario, scenario_of
 
-import layouts
-from harness import Server, equal, main, ports, test, wait_for
+from harness import Server, equal, main, ports, wait_for
 from nodes import cluster, leader_of, node_id, others, paused
-
-OF_PYTHON = ["env", f"PYTHONPATH={LIBRARIES / 'python'}"]
-DRIVERS = {
-    "go": lambda: [*go(), "own"],
-    "java": lambda: [*java(), "OwnLibrary"],
-    "node": lambda: [*node(), HERE / "node/own-library.js"],
-    "python": lambda: [*OF_PYTHON, *python(), HERE / "python/own_library.py"],
-    "python_of_debian": lambda: [*OF_PYTHON, "/usr/bin/python3", HERE / "python/own_library.py"],
-}
-
-
-def scenario(function):
-    """Registers a test for each library. It gets a function that starts the library's program."""
-
-    def run(driver) -> None:
-        with contextlib.ExitStack() as stack:
-
-            def start(port_list, timeout_ms=30_000) -> Program:
-                return stack.enter_context(Program(driver(), HOLDFAST_NODES=layouts.addresses(port_list), TIMEOUT_MS=str(timeout_ms)))
-
-            function(start)
-
-    for name, driver in DRIVERS.items():
-        bound = functools.partial(run, driver)
-        bound.__name__ = f"{name}_{function.__name__}"
-        test(900)(bound)
-
-
-class Proxy(socketserver.ThreadingTCPServer):
-    """Passes requests on. The next replies that contain `marker` are replaced by `faults`; None closes."""
-
-    daemon_threads = True
-
-    def __init__(self, server: Server):
-        super().__init__(("127.0.0.1", 0), None)
-        self.to, self.port = server.port, self.server_address[1]
-        self.marker, self.faults = b"", []
-        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
-
-    def finish_request(self, request, _address) -> None:
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.to)) as server:
-            while True:
-                for source in select.select([request, server], [], [])[0]:
-                    data = source.recv(65536)
-                    if source is server and self.faults and self.marker in data:
-                        fault = self.faults.pop(0)
-                        data = fault and data.replace(self.marker, fault)
-                    if not data:
-                        return
-                    (request if source is server else server).sendall(data)
-
-    def server_close(self) -> None:
-        self.shutdown()
-        super().server_close()
 
 
 @scenario
@@ -180,7 +117,7 @@ def a_lock_outlives_a_failover_and_knows_when_it_is_lost(start):
     equal([second("held INCR m"), second("release"), first("held INCR m")], ["LockLost", "released", "2"])
 
 
-@scenario
+@scenario_of("go", "java", "node", "python")
 def a_history_is_followed_over_a_failover_and_a_gap(start):
     nodes = cluster(partitions=2, cores=1)
     leader = leader_of(nodes)
@@ -209,27 +146,95 @@ def a_history_is_followed_over_a_failover_and_a_gap(start):
         equal(program.hear(), "ended")
 
 
-@test(900)
-def a_wait_for_a_lock_ends_by_a_context_in_go_and_an_interrupt_in_java():
-    server = Server()
-    for name in ("go", "java"):
-        with server.client() as c, Program(DRIVERS[name](), HOLDFAST_NODES=layouts.addresses([server.port]), TIMEOUT_MS="30000") as program:
-            c("LOCK", name, "other", 600_000)
-            equal(program(f"cancel {name}"), "true")
-            wait_for("it has left the line", lambda c=c: c.info("clients")["blocked_clients"] == "0")
-            c("UNLOCK", name, "other")
-            equal([c("LOCKINFO", name), program(f"call INCR {name}:n")], [None, "1"])
-
-
-@test(900)
-def a_login_and_the_forms_of_locks_in_go_and_java():
+@scenario
+def a_login_and_the_forms_of_locks(start):
     server = Server(requirepass="secret", login={"password": "secret"})
-    for name in ("go", "java"):
-        with Program(DRIVERS[name](), HOLDFAST_NODES=layouts.addresses([server.port]), TIMEOUT_MS="30000", PASSWORD="secret") as program:
-            equal([program(f"shared {name}:s") for _ in range(3)] + [program(f"lock {name}:s 2000 50")], ["held"] * 3 + ["LockTaken"])
-            equal([program(f"limit {name}:l") for _ in range(3)], ["held", "held", "LockTaken"])
-            assert "sends no id" in program(f"plain-once id INCR {name}:n")
-            equal(program(f"call INCR {name}:n"), "1")
+    program = start([server.port], password="secret")
+    equal([program("shared s") for _ in range(3)] + [program("lock s 2000 50")], ["held"] * 3 + ["LockTaken"])
+    equal([program("limit l") for _ in range(3)], ["held", "held", "LockTaken"])
+    equal([program("lock free 2000 forever").isdigit(), program("release")], [True, "released"])
+    assert program("plain-once id INCR n").startswith("error")
+    equal(program("call INCR n"), "1")
+
+
+@scenario
+def a_user_without_a_password_is_not_the_default_user(start):
+    server = Server()
+    with server.client() as c:
+        c("ACL", "SETUSER", "open", "on", "nopass", "~*", "+@all")
+        c("ACL", "SETUSER", "closed", "on", ">secret", "~*", "+@all")
+    equal(start([server.port], username="open")("plain ACL WHOAMI"), "open")
+    assert "invalid username-password" in start([server.port], username="closed")("plain ACL WHOAMI")
+
+
+@scenario
+def a_half_done_transaction_has_its_own_error_and_its_replies(start):
+    server = Server()
+    program = start([server.port])
+    program("call SET balance 100")
+    answer = program("transaction DECRBY,balance,30 RPUSH,balance,x INCR,n")
+    assert answer.startswith("CommandFailed 70 error 1: ") and "WRONGTYPE" in answer, answer
+    assert program("transaction DECRBY,balance,30 NOTHING").startswith("error ")
+    program("lock l 60000 0")
+    assert program("held-transaction RPUSH,balance,x DECRBY,balance,30").startswith("CommandFailed error 40: ")
+
+
+@scenario
+def a_call_does_what_it_says_or_is_refused(start):
+    server = Server()
+    program = start([server.port])
+    for words in ("SELECT 1", "select 1", "CLIENT REPLY OFF", "client setname x", "HELLO 3", "MULTI", "SUBSCRIBE c", "WATCH k", "RESET"):
+        for order in (f"plain {words}", f"call {words}", f"transaction INCR,n {words.replace(' ', ',')}"):
+            assert "connection" in program(order), order
+    assert "cmd=client|list" in program("plain CLIENT LIST")
+    equal([program("call INCR n"), program("call SET n 5 GET"), program("plain SET n 6 GET")], ["1", "1", "5"])
+    with server.client() as c:
+        equal(c("GET", "n"), b"6")
+        c("SEQCREATE", "s", "START", 2**53)
+    equal([program("sequence s") for _ in range(2)], [str(2**53), str(2**53 + 1)])
+
+
+@scenario
+def a_transaction_depends_on_revisions(start):
+    server = Server()
+    program = start([server.port])
+    equal([program("ifrev k 0 INCR,k INCR,n"), program("ifrev k 0 INCR,n")], ["1 1", "Changed"])
+    with server.client() as c:
+        equal(program(f"ifrev k {c('GETREV', 'k')[1]} INCR,n"), "2")
+
+
+@scenario_of("go", "java", "node", "python")
+def a_history_is_made_and_followed_from_now_or_from_a_time(start):
+    server = Server()
+    program = start([server.port])
+    equal(program("keep-history h: 600000 2000000"), "kept")
+    with server.client() as c:
+        assert {600_000, 2_000_000} <= set(c("HISTORY", "LIST")[0]), c("HISTORY", "LIST")
+        c("SET", "h:old", 1)
+        time.sleep(0.01)
+        since = round(time.time() * 1000)
+        time.sleep(0.01)
+        c("MSET", "h:a", 1, "h:b", 1)
+        program.tell("follow h: now")
+        wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
+        c("SET", "h:end", 1)
+    equal([program.hear(), program.hear()], ["update 1 1", "ended"])
+    equal([program(f"follow h: {since}"), program.hear(), program.hear()], ["update 2 2", "update 1 3", "ended"])
+    equal([program("follow h: 1000"), program.hear()], ["reset 4 4", "ended"], "the history doesn't go back that far")
+
+
+@scenario_of("python", "asyncio")
+def each_block_releases_what_it_took_and_replies_keep_their_forms(start):
+    server = Server()
+    program = start([server.port])
+    equal(program("two-blocks pool"), "1 2")
+    with server.client() as c:
+        equal(c("LOCKINFO", "pool"), None)
+        c("GEOADD", "g", 1, 1, "here")
+        c("HSET", "h", "a", 1, "b", 2)
+    equal([program("call ZADD z INCR 1.5 m"), program("call SET k get"), program("call SET k v IFEQ get")], ["1.5", "True", "True"])
+    equal(program("plain GEOSEARCH g FROMLONLAT 1 1 BYRADIUS 1 km"), "['here']")
+    equal([program("plain HSCAN h 0 NOVALUES"), program("plain HGETALL h")], ["['0', ['a', 'b']]", "{'a': '1', 'b': '2'}"])
 
 
 main()

@@ -1,5 +1,6 @@
 // Package holdfast is a small layer on go-redis for Holdfast: requests that are done once whichever
-// node fails, locks that know when they are lost, sequences, and a loop over a history's changes.
+// node fails, locks that know when they are lost, job queues, sequences, and a loop over a history's
+// changes.
 package holdfast
 
 import (
@@ -11,6 +12,8 @@ import (
 	random "math/rand"
 	"net"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -22,10 +25,15 @@ import (
 const Version = "0.5.0"
 
 const (
-	dialTimeout  = time.Second
-	firstPause   = 10 * time.Millisecond
-	longestPause = 500 * time.Millisecond
+	dialTimeout = time.Second
+	// Longer times count as this, so that sums of them don't overflow.
+	forever = 3650 * 24 * time.Hour
 )
+
+// These would change a connection that other requests share.
+var changesConnection = regexp.MustCompile(`^(?i)(AUTH|DISCARD|EXEC|FEED|MONITOR|MULTI|P?SYNC|[PS]?(UN)?SUBSCRIBE|QUIT|` +
+	`READ(ONLY|WRITE)|RESET|SELECT|(UN)?WATCH|HELLO \S+|` +
+	`CLIENT (CACHING|NO-EVICT|NO-TOUCH|REPLY|SETINFO|SETNAME|TRACKING))( |$)`)
 
 // Options configure a Client. Each may be left out.
 type Options struct {
@@ -43,21 +51,26 @@ type Options struct {
 // Client sends requests to any node, and to the next one when a node doesn't answer. Any goroutine
 // may use it.
 type Client struct {
-	nodes   *nodes
-	timeout time.Duration
-	answer  time.Duration
-	wait    time.Duration // for which the command itself may wait
-	once    string        // the caller's id
+	nodes     *nodes
+	timeout   time.Duration
+	answer    time.Duration
+	wait      time.Duration // for which the command itself may wait
+	isUrgent  bool          // it must not wait for a place in the pool, as a renewal
+	once      string        // the caller's id
+	keep      time.Duration // of its reply, if the caller has chosen that
+	revisions []any         // an IFREV, or nil
 }
 
 // nodes is what a Client shares with its copies.
 type nodes struct {
-	pools    []*redis.Client
-	options  []redis.Options
+	all      []*node
 	at       atomic.Int32 // the node that gets the next request
 	mayMulti atomic.Bool  // a node has taken a MULTI of this user
-	closed   atomic.Bool
+	open     context.Context
+	close    context.CancelFunc
 }
+
+func (n *nodes) isClosed() bool { return n.open.Err() != nil }
 
 // New makes a client. It connects at the first request.
 func New(options Options) (*Client, error) {
@@ -71,6 +84,12 @@ func New(options Options) (*Client, error) {
 	own.Protocol, own.MaxRetries, own.DialerRetries = 2, -1, 1
 	own.ReadTimeout, own.WriteTimeout, own.ContextTimeoutEnabled = -1, -1, true
 	own.DialTimeout = orDefault(own.DialTimeout, dialTimeout)
+	own.Dialer = dialerOf(own)
+	if own.Username != "" && own.Password == "" {
+		// Without one go-redis doesn't log in. A user with nopass takes any, and others refuse this one.
+		own.Password = newID()
+	}
+	answer := orDefault(options.AnswerTimeout, 5*time.Second)
 	addresses := options.Nodes
 	if len(addresses) == 0 {
 		addresses = strings.Fields(strings.ReplaceAll(os.Getenv("HOLDFAST_NODES"), ",", " "))
@@ -78,73 +97,118 @@ func New(options Options) (*Client, error) {
 	if len(addresses) == 0 {
 		addresses = []string{"localhost"}
 	}
-	all := &nodes{}
 	for _, address := range addresses {
-		if !strings.Contains(address, ":") {
-			address += ":6379"
-		}
-		if _, _, err := net.SplitHostPort(address); err != nil {
+		if _, _, err := net.SplitHostPort(withPort(address)); err != nil {
 			return nil, fmt.Errorf("holdfast: give host:port: %w", err)
 		}
-		own.Addr = address
-		all.options = append(all.options, own)
 	}
-	for at := range all.options {
-		all.pools = append(all.pools, all.connect(at))
+	shared := &nodes{}
+	shared.open, shared.close = context.WithCancel(context.Background())
+	for _, address := range addresses {
+		own.Addr = withPort(address)
+		shared.all = append(shared.all, newNode(shared.open, own, answer))
 	}
-	all.at.Store(random.Int31n(int32(len(addresses))))
-	return &Client{
-		nodes:   all,
-		timeout: orDefault(options.Timeout, 20*time.Second),
-		answer:  orDefault(options.AnswerTimeout, 5*time.Second),
-	}, nil
+	shared.at.Store(random.Int31n(int32(len(addresses))))
+	return &Client{nodes: shared, timeout: orDefault(options.Timeout, 20*time.Second), answer: answer}, nil
 }
 
-func (n *nodes) connect(at int) *redis.Client {
-	options := n.options[at]
-	return redis.NewClient(&options)
+func withPort(address string) string {
+	if strings.Contains(address, ":") {
+		return address
+	}
+	return address + ":6379"
 }
 
 func orDefault(given, usual time.Duration) time.Duration {
 	if given == 0 {
 		return usual
 	}
-	return given
+	return min(given, forever)
 }
 
-// Close closes the pools. Locks that are still held end with their leases.
+// Close closes the connections. Requests that are under way end with an error, and locks and jobs
+// that are still held end with their leases.
 func (c *Client) Close() error {
-	c.nodes.closed.Store(true)
+	c.nodes.close()
 	var errs []error
-	for _, pool := range c.nodes.pools {
-		errs = append(errs, pool.Close())
+	for _, node := range c.nodes.all {
+		errs = append(errs, node.close())
 	}
 	return errors.Join(errs...)
 }
 
 // Once returns a copy of the client for one request with an id of your own, such as the number of
-// an order. A request with the same id, also from another process, gets the same reply.
+// an order. A request with the same id, also from another process, gets the same reply for ten
+// minutes; see Keeping.
 func (c *Client) Once(id string) *Client {
 	with := *c
 	with.once = id
 	return &with
 }
 
+// Keeping returns a copy of the client whose replies the server keeps for this time.
+func (c *Client) Keeping(keep time.Duration) *Client {
+	with := *c
+	with.keep = keep
+	return &with
+}
+
 // Waiting returns a copy of the client for commands that wait for up to this time, as BLPOP does.
 func (c *Client) Waiting(wait time.Duration) *Client {
 	with := *c
-	with.wait = wait
+	with.wait = min(wait, forever)
 	return &with
+}
+
+// IfRevisions returns a copy of the client whose Do and Transaction fail with ErrChanged unless each
+// of these keys has its revision. 0 means that the key doesn't exist.
+func (c *Client) IfRevisions(revisions map[string]int64) *Client {
+	keys := make([]string, 0, len(revisions))
+	for key := range revisions {
+		keys = append(keys, key)
+	}
+	slices.Sort(keys) // so that an id of the caller's meets the same request again
+	with := *c
+	with.revisions = nil
+	if len(keys) > 0 {
+		with.revisions = []any{"IFREV"}
+	}
+	for _, key := range keys {
+		with.revisions = append(with.revisions, key, revisions[key])
+	}
+	return &with
+}
+
+// usual returns a copy without what is meant for one request.
+func (c *Client) usual() *Client {
+	return &Client{nodes: c.nodes, timeout: c.timeout, answer: c.answer}
+}
+
+// renewing returns a copy for the renewals of a lease. A node that hangs leaves time to ask the next.
+func (c *Client) renewing(lease time.Duration) *Client {
+	return &Client{nodes: c.nodes, timeout: c.timeout, answer: min(c.answer, lease/3), isUrgent: true}
 }
 
 // Do runs a command on keys, exactly once.
 func (c *Client) Do(ctx context.Context, command ...any) *redis.Cmd {
-	var reply any
-	err := c.doOnce(ctx, func(ctx context.Context, node *redis.Client, once []any) (err error) {
-		reply, err = node.Do(ctx, append(once, command...)...).Result()
-		return err
-	})
-	return redis.NewCmdResult(reply, err)
+	if c.revisions != nil {
+		return only(c.Transaction(ctx, command))
+	}
+	command, err := checked(ctx, command)
+	if err != nil {
+		return redis.NewCmdResult(nil, err)
+	}
+	return redis.NewCmdResult(doOnce(ctx, c, func(ctx context.Context, node *redis.Client, once []any) (any, error) {
+		return node.Do(ctx, append(slices.Clip(once), command...)...).Result()
+	}))
+}
+
+// only returns the reply of a transaction's single command.
+func only(replies []*redis.Cmd, err error) *redis.Cmd {
+	if len(replies) == 0 {
+		return redis.NewCmdResult(nil, err)
+	}
+	return replies[0]
 }
 
 // Plain runs a command that may be done twice, such as a read, or one that has no keys.
@@ -152,32 +216,83 @@ func (c *Client) Plain(ctx context.Context, command ...any) *redis.Cmd {
 	if c.once != "" {
 		return redis.NewCmdResult(nil, errors.New("holdfast: Plain sends no id; use Do after Once"))
 	}
-	var reply any
-	err := c.attempt(ctx, "", true, func(ctx context.Context, node *redis.Client) (err error) {
-		reply, err = node.Do(ctx, command...).Result()
-		return err
-	})
-	return redis.NewCmdResult(reply, err)
+	if c.revisions != nil {
+		return redis.NewCmdResult(nil, errors.New("holdfast: Plain checks no revisions; use Do after IfRevisions"))
+	}
+	command, err := checked(ctx, command)
+	if err != nil {
+		return redis.NewCmdResult(nil, err)
+	}
+	return redis.NewCmdResult(attempt(ctx, c, receipt{}, true, func(ctx context.Context, node *redis.Client) (any, error) {
+		return node.Do(ctx, command...).Result()
+	}))
+}
+
+// checked returns the command, with copies of its bytes if the caller may be gone before it is sent.
+func checked(ctx context.Context, command []any) ([]any, error) {
+	if len(command) == 0 {
+		return nil, errors.New("holdfast: a command needs a name")
+	}
+	var start []string
+	for _, word := range command[:min(len(command), 2)] {
+		switch word.(type) {
+		case string, []byte:
+			start = append(start, fmt.Sprintf("%.32s", word))
+		default:
+			start = append(start, "?")
+		}
+	}
+	if found := changesConnection.FindStringSubmatch(strings.Join(start, " ")); found != nil {
+		return nil, fmt.Errorf("holdfast: %s needs a connection of your own, or an option in Options.Redis", found[1])
+	}
+	if ctx.Done() == nil {
+		return command, nil
+	}
+	command = slices.Clone(command)
+	for i, word := range command {
+		if bytes, isBytes := word.([]byte); isBytes {
+			command[i] = slices.Clone(bytes)
+		}
+	}
+	return command, nil
 }
 
 // Transaction runs all commands in one step, exactly once, and returns their replies. With a
 // CommandError it returns them, too.
 func (c *Client) Transaction(ctx context.Context, commands ...[]any) ([]*redis.Cmd, error) {
-	var replies []*redis.Cmd
-	err := c.doOnce(ctx, func(ctx context.Context, node *redis.Client, once []any) error {
+	if c.revisions == nil {
+		return c.guarded(ctx, nil, commands)
+	}
+	replies, err := c.guarded(ctx, [][]any{c.revisions}, commands)
+	if firstWord(err) == "CHANGED" {
+		err = fmt.Errorf("%w: %w", ErrChanged, err)
+	}
+	return replies, err
+}
+
+// guarded runs a transaction behind commands of this package, whose replies the caller doesn't get.
+func (c *Client) guarded(ctx context.Context, first, commands [][]any) ([]*redis.Cmd, error) {
+	all := append(slices.Clone(first), commands...)
+	for i := range all {
+		var err error
+		if all[i], err = checked(ctx, all[i]); err != nil {
+			return nil, err
+		}
+	}
+	replies, err := doOnce(ctx, c, func(ctx context.Context, node *redis.Client, once []any) ([]*redis.Cmd, error) {
 		if err := c.checkMulti(ctx, node); err != nil {
-			return err
+			return nil, err
 		}
 		pipe := node.TxPipeline()
 		if once == nil {
 			once = []any{"PING"} // its reply shows that the transaction has run, even if all others fail
 		}
 		pipe.Do(ctx, once...)
-		replies = nil
-		for _, command := range commands {
+		var replies []*redis.Cmd
+		for _, command := range all {
 			replies = append(replies, pipe.Do(ctx, command...))
 		}
-		return errorOfExec(pipe.Exec(ctx))
+		return replies[len(first):], errorOfExec(pipe.Exec(ctx))
 	})
 	var command *CommandError
 	if err != nil && !errors.As(err, &command) {
@@ -230,86 +345,6 @@ func (c *Client) Sequence(ctx context.Context, name string, count int64) (int64,
 		return 0, err
 	}
 	return numbers[0], nil
-}
-
-// doOnce gives the request the words ONCE and an id. A database in memory has no ONCE: there it gets
-// nil, and is not sent again once it may be done.
-func (c *Client) doOnce(ctx context.Context, request func(context.Context, *redis.Client, []any) error) error {
-	id := c.once
-	if id == "" {
-		id = newID()
-	}
-	err := c.attempt(ctx, id, true, func(ctx context.Context, node *redis.Client) error {
-		return request(ctx, node, []any{"ONCE", id})
-	})
-	if c.once != "" || !strings.HasPrefix(replyOf(err), "ERR this database is in memory only, and has no log for ONCE") {
-		return err
-	}
-	return c.attempt(ctx, "", false, func(ctx context.Context, node *redis.Client) error {
-		return request(ctx, node, nil)
-	})
-}
-
-type request func(ctx context.Context, node *redis.Client) error
-
-// attempt makes the request until there is an answer. Without repeats it goes on only while the
-// request is surely not done.
-func (c *Client) attempt(ctx context.Context, once string, repeats bool, do request) error {
-	deadline := time.Now().Add(c.timeout + c.wait)
-	mayBeDone := false
-	var last error
-	for pause := firstPause; ctx.Err() == nil && !c.nodes.closed.Load(); pause = min(2*pause, longestPause) {
-		at := c.nodes.at.Load()
-		last = c.ask(ctx, int(at), do)
-		result := outcomeOf(last)
-		if result == answered || (result == refused && !mayBeDone) {
-			return last
-		}
-		mayBeDone = mayBeDone || result == inDoubt || result == noAnswer
-		if (result == notHere || result == noAnswer) && ctx.Err() == nil {
-			c.nodes.at.CompareAndSwap(at, (at+1)%int32(len(c.nodes.pools)))
-		}
-		if (mayBeDone && !repeats) || time.Until(deadline) < pause {
-			break
-		}
-		sleep(ctx, pause/2+time.Duration(random.Int63n(int64(pause/2))))
-	}
-	last = errors.Join(last, ctx.Err())
-	if last == nil {
-		last = redis.ErrClosed
-	}
-	if mayBeDone {
-		return &UnknownError{Once: once, Err: last}
-	}
-	return fmt.Errorf("%w: %w", ErrNotDone, last)
-}
-
-// ask makes one attempt. A command that waits gets a connection of its own, since only closing that
-// ends the wait when the context is cancelled.
-func (c *Client) ask(ctx context.Context, at int, do request) error {
-	ctx, cancel := context.WithTimeout(ctx, c.answer+c.wait)
-	defer cancel()
-	if c.wait == 0 {
-		return do(ctx, c.nodes.pools[at])
-	}
-	own := c.nodes.connect(at)
-	context.AfterFunc(ctx, func() { _ = own.Close() })
-	// A node that hangs is found out now, and not when the wait is over.
-	first, stop := context.WithTimeout(ctx, c.answer)
-	defer stop()
-	if err := own.Ping(first).Err(); err != nil && replyOf(err) == "" {
-		return &net.OpError{Op: "dial", Net: "tcp", Err: err}
-	}
-	return do(ctx, own)
-}
-
-func sleep(ctx context.Context, duration time.Duration) {
-	timer := time.NewTimer(duration)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 func newID() string {

@@ -2,7 +2,6 @@ package holdfast
 
 import (
 	"errors"
-	"net"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -16,12 +15,16 @@ var (
 	ErrLockTaken = errors.New("holdfast: another owner holds the lock")
 	// ErrLockLost means that the lock is no longer held. Nothing was written.
 	ErrLockLost = errors.New("holdfast: the lock is lost")
+	// ErrChanged means that a key of IfRevisions has another revision. Nothing was written.
+	ErrChanged = errors.New("holdfast: a key has changed")
+	// ErrJobLost means that another worker has the job or has finished it. Nothing was written.
+	ErrJobLost = errors.New("holdfast: the job is no longer this worker's")
 )
 
 // UnknownError means that a request was sent, and may have been done.
 type UnknownError struct {
-	// Once settles it: send the request again through Client.Once with this id. It is empty if the
-	// request had no id, as in a database in memory.
+	// Once settles it: send the request again through Client.Once with this id. It is empty if
+	// nothing can settle it: in a database in memory, or when its reply is no longer kept.
 	Once string
 	Err  error
 }
@@ -41,6 +44,11 @@ func (e *CommandError) Error() string {
 }
 
 func (e *CommandError) Unwrap() error { return e.Err }
+
+// notSentError marks the error of an attempt that has got no connection.
+type notSentError struct{ error }
+
+func (e notSentError) Unwrap() error { return e.error }
 
 // outcome is what the error of one attempt says about the request.
 type outcome int
@@ -74,6 +82,12 @@ func replyOf(err error) string {
 	return strings.TrimPrefix(reply.Error(), "EXECABORT Transaction discarded because of: ")
 }
 
+// isUnanswered reports whether a request has ended because no node has answered it in time.
+func isUnanswered(err error) bool {
+	var unknown *UnknownError
+	return errors.Is(err, ErrNotDone) || errors.As(err, &unknown)
+}
+
 func firstWord(err error) string {
 	word, _, _ := strings.Cut(replyOf(err), " ")
 	return word
@@ -81,7 +95,6 @@ func firstWord(err error) string {
 
 func outcomeOf(err error) outcome {
 	var command *CommandError
-	var network *net.OpError
 	switch {
 	case err == nil, errors.Is(err, redis.Nil), errors.As(err, &command):
 		return answered
@@ -91,7 +104,7 @@ func outcomeOf(err error) outcome {
 		return notHere
 	case replyOf(err) != "":
 		return outcomes[firstWord(err)]
-	case errors.Is(err, redis.ErrPoolTimeout), errors.As(err, &network) && network.Op == "dial":
+	case errors.Is(err, redis.ErrPoolTimeout), errors.Is(err, redis.ErrPoolExhausted), errors.As(err, &notSentError{}):
 		return notHere
 	}
 	return noAnswer

@@ -2,7 +2,6 @@ package holdfast
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -41,6 +40,16 @@ func (u Update) Apply(values map[string]string) {
 	}
 }
 
+// KeepHistory makes the history of the keys with this prefix, or changes for how long it remembers.
+// mostBytes limits its size; 0 leaves that to the server. It needs the right to HISTORY KEEP.
+func (c *Client) KeepHistory(ctx context.Context, prefix string, keep time.Duration, mostBytes int64) error {
+	command := []any{"HISTORY", "KEEP", prefix, millisUp(keep)}
+	if mostBytes != 0 {
+		command = append(command, "BYTES", mostBytes)
+	}
+	return c.Plain(ctx, command...).Err()
+}
+
 // Follow calls handle with each change of the keys that have this prefix, once and in order. The
 // prefix is that of a history (HISTORY KEEP), or begins with it.
 //
@@ -48,23 +57,44 @@ func (u Update) Apply(values map[string]string) {
 // update comes whenever the history has lost the place. Once a node has answered, Follow goes on
 // trying for as long as none does. It returns the error of handle, of the context or of the server.
 func (c *Client) Follow(ctx context.Context, prefix string, after int64, handle func(Update) error) error {
-	hasPlace, wasAnswered := after != 0, false
+	if after == 0 {
+		return c.follow(ctx, prefix, nil, handle)
+	}
+	return c.follow(ctx, prefix, []any{"AFTER", after}, handle)
+}
+
+// FollowFromNow is Follow from behind the newest revision on.
+func (c *Client) FollowFromNow(ctx context.Context, prefix string, handle func(Update) error) error {
+	now, err := c.Plain(ctx, "CHANGES", prefix, "AFTER", "NOW").Slice()
+	if err != nil {
+		return err
+	}
+	return c.follow(ctx, prefix, []any{"AFTER", now[0]}, handle)
+}
+
+// FollowSince is Follow from this time on.
+func (c *Client) FollowSince(ctx context.Context, prefix string, since time.Time, handle func(Update) error) error {
+	return c.follow(ctx, prefix, []any{"SINCE", since.UnixMilli()}, handle)
+}
+
+// follow begins at the place that these words of CHANGES name; without them, with all keys.
+func (c *Client) follow(ctx context.Context, prefix string, place []any, handle func(Update) error) error {
+	wasAnswered := false
 	for ctx.Err() == nil {
 		var cursor int64
 		var updates []Update
 		var err error
-		if hasPlace {
-			cursor, updates, err = c.changes(ctx, prefix, after)
+		if place != nil {
+			cursor, updates, err = c.changes(ctx, prefix, place)
 		} else {
 			cursor, updates, err = c.allKeys(ctx, prefix)
 		}
-		var unknown *UnknownError
 		switch {
 		case err == nil:
-			after, hasPlace = cursor, true
+			place = []any{"AFTER", cursor}
 		case firstWord(err) == "GONE":
-			hasPlace = false
-		case !wasAnswered || c.nodes.closed.Load() || !(errors.Is(err, ErrNotDone) || errors.As(err, &unknown)):
+			place = nil
+		case !wasAnswered || c.nodes.isClosed() || !isUnanswered(err):
 			return err
 		}
 		wasAnswered = true
@@ -103,9 +133,9 @@ func (c *Client) allKeys(ctx context.Context, prefix string) (int64, []Update, e
 	}
 }
 
-func (c *Client) changes(ctx context.Context, prefix string, after int64) (int64, []Update, error) {
+func (c *Client) changes(ctx context.Context, prefix string, place []any) (int64, []Update, error) {
 	block := max(min(longestBlock, c.answer/5).Milliseconds(), 1)
-	reply, err := c.Plain(ctx, "CHANGES", prefix, "AFTER", after, "LIMIT", pageSize, "BLOCK", block).Slice()
+	reply, err := c.Plain(ctx, "CHANGES", prefix, place[0], place[1], "LIMIT", pageSize, "BLOCK", block).Slice()
 	if err != nil {
 		return 0, nil, err
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// For the UNLOCK after an acquisition that has ended in doubt.
+const giveUp = time.Second
+
 // LockOptions configure Client.Lock. Each may be left out.
 type LockOptions struct {
 	// Lease is how soon others get the lock after this process has died. The default is 10 s.
@@ -38,12 +41,12 @@ type Held struct {
 
 // Lock waits for a lock and takes it. The context limits only the wait.
 func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (*Held, error) {
-	held := &Held{client: c.Once("").Waiting(0), name: name, owner: "/" + newID()}
+	held := &Held{client: c.usual().Keeping(c.keep), name: name, owner: "/" + newID()}
 	held.lease = orDefault(options.Lease, 10*time.Second)
 	sent, err := held.acquire(ctx, options)
 	var unknown *UnknownError
 	if errors.As(err, &unknown) {
-		go held.unlock(context.WithoutCancel(ctx))
+		_ = held.unlock(ctx, giveUp) // else the lease ends it
 	}
 	if err != nil {
 		return nil, err
@@ -66,8 +69,9 @@ func (h *Held) acquire(ctx context.Context, options LockOptions) (time.Time, err
 	deadline := time.Now().Add(orDefault(options.Wait, time.Hour))
 	client := h.client // a free lock is taken on a connection of the pool
 	for {
+		most := client.wait
 		token, sent, err := h.ask(ctx, client, func() []any {
-			left := min(client.wait, max(time.Until(deadline), 0))
+			left := min(most, max(time.Until(deadline), 0))
 			return append([]any{"WAIT", left.Milliseconds()}, form...)
 		})
 		if err == nil && time.Since(sent) >= h.lease/3 {
@@ -92,14 +96,18 @@ func (h *Held) acquire(ctx context.Context, options LockOptions) (time.Time, err
 func onlyRenew() []any { return []any{"XX"} }
 
 // ask sends LOCK. It returns the token, and when the attempt was sent that got it.
-func (h *Held) ask(ctx context.Context, client *Client, form func() []any) (token int64, sent time.Time, err error) {
-	err = client.attempt(ctx, "", true, func(ctx context.Context, node *redis.Client) (err error) {
-		sent = time.Now()
+func (h *Held) ask(ctx context.Context, client *Client, form func() []any) (int64, time.Time, error) {
+	type grant struct {
+		token int64
+		sent  time.Time
+	}
+	got, err := attempt(ctx, client, receipt{}, true, func(ctx context.Context, node *redis.Client) (grant, error) {
+		sent := time.Now()
 		command := append([]any{"LOCK", h.name, h.owner, h.lease.Milliseconds()}, form()...)
-		token, err = node.Do(ctx, command...).Int64()
-		return err
+		token, err := node.Do(ctx, command...).Int64()
+		return grant{token, sent}, err
 	})
-	return token, sent, err
+	return got.token, got.sent, err
 }
 
 // extend notes a grant. Its lease lasts at least its full length from when it was asked for.
@@ -111,14 +119,13 @@ func (h *Held) extend(sent time.Time) {
 func (h *Held) renew() {
 	watch := time.AfterFunc(time.Until(*h.ends.Load()), func() { h.Lost() })
 	defer watch.Stop()
-	client := *h.client
-	client.answer = min(client.answer, h.lease/3) // a node that hangs leaves time to ask the next one
+	client := h.client.renewing(h.lease)
 	for pause := h.lease / 3; ; {
 		sleep(h.ctx, pause)
 		if h.Lost() {
 			return
 		}
-		switch token, sent, err := h.ask(h.ctx, &client, onlyRenew); {
+		switch token, sent, err := h.ask(h.ctx, client, onlyRenew); {
 		case err == nil && token == h.Token:
 			h.extend(sent)
 			watch.Reset(time.Until(sent.Add(h.lease)))
@@ -146,11 +153,7 @@ func (h *Held) Context() context.Context { return h.ctx }
 
 // Do runs a command if the lock is still held, and fails with ErrLockLost otherwise.
 func (h *Held) Do(ctx context.Context, command ...any) *redis.Cmd {
-	replies, err := h.Transaction(ctx, command)
-	if len(replies) == 0 {
-		return redis.NewCmdResult(nil, err)
-	}
-	return replies[0]
+	return only(h.Transaction(ctx, command))
 }
 
 // Transaction runs all commands in one step if the lock is still held.
@@ -160,26 +163,27 @@ func (h *Held) Transaction(ctx context.Context, commands ...[]any) ([]*redis.Cmd
 
 // TransactionOnce is Transaction with an id of your own, or that of an UnknownError.
 func (h *Held) TransactionOnce(ctx context.Context, id string, commands ...[]any) ([]*redis.Cmd, error) {
-	replies, err := h.client.Once(id).Transaction(ctx, append([][]any{{"HELD", h.name, h.Token}}, commands...)...)
+	replies, err := h.client.Once(id).guarded(ctx, [][]any{{"HELD", h.name, h.Token}}, commands)
 	if firstWord(err) == "LOCKLOST" {
 		h.lose()
 		return nil, fmt.Errorf("%w: %s", ErrLockLost, h.name)
 	}
-	if replies == nil {
-		return nil, err
-	}
-	return replies[1:], err
+	return replies, err
 }
 
 // Release gives the lock back, also if the context has ended, and tries for at most one lease. After
 // an error the lock ends with its lease. A lock that another owner has taken since stays theirs.
 func (h *Held) Release(ctx context.Context) error {
 	h.lose()
-	return h.unlock(context.WithoutCancel(ctx), "TOKEN", h.Token)
+	return h.unlock(ctx, h.lease, "TOKEN", h.Token)
 }
 
-func (h *Held) unlock(ctx context.Context, only ...any) error {
-	ctx, cancel := context.WithTimeout(ctx, h.lease)
+func (h *Held) unlock(ctx context.Context, timeout time.Duration, token ...any) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
-	return h.client.Plain(ctx, append([]any{"UNLOCK", h.name, h.owner}, only...)...).Err()
+	err := h.client.renewing(timeout).Plain(ctx, append([]any{"UNLOCK", h.name, h.owner}, token...)...).Err()
+	if firstWord(err) == "WRONGTYPE" {
+		return nil
+	}
+	return err
 }

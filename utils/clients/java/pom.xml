@@ -4,7 +4,7 @@
   <groupId>holdfast</groupId>
   <artifactId>holdfast</artifactId>
   <version>0.5.0</version>
-  <description>Locks, safe retries, sequences and histories on Holdfast</description>
+  <description>Locks, safe retries, job queues, sequences and histories on Holdfast</description>
   <licenses>
     <license>
       <name>BSD-3-Clause</name>

@@ -1,6 +1,6 @@
 import type { RedisOptions } from 'ioredis';
 
-export type Argument = string | number | bigint | Buffer;
+export type Argument = string | number | bigint | Uint8Array;
 export type Command = readonly [name: string, ...args: Argument[]];
 
 /** ioredis's options go to its connections: username, password, tls, db, stringNumbers … */
@@ -30,13 +30,19 @@ export interface PlainOptions {
   waitMs?: number;
   /** Texts in the reply are Buffers. */
   buffers?: boolean;
+  /** Ends the call with NotDone, or with Unknown if it was sent. */
+  signal?: AbortSignal;
+  /** In the place of the client's. */
+  timeoutMs?: number;
+  /** In the place of the client's. */
+  answerMs?: number;
 }
 
-export interface OnceOptions {
+export interface OnceOptions extends PlainOptions {
   /** An id of your own, such as the number of an order; a call with the same one later gets the same reply. */
   once?: string;
-  /** Texts in the reply are Buffers. */
-  buffers?: boolean;
+  /** For how long the server keeps that reply: ten minutes, or longer if the call may take that long. */
+  keepMs?: number;
 }
 
 export interface TransactionOptions extends OnceOptions {
@@ -55,6 +61,8 @@ export interface LockOptions {
   limit?: number;
   /** What `holder` answers. */
   identity?: string;
+  /** Ends the wait, which throws the signal's reason and holds nothing. */
+  signal?: AbortSignal;
 }
 
 /** Calls on any node, and on the next one when a node doesn't answer. */
@@ -62,19 +70,19 @@ export class Client {
   /** nodes: '10.0.0.1:6379', or several, in one text with commas or as a list; else $HOLDFAST_NODES, or localhost. */
   constructor(nodes?: string | readonly string[], options?: ClientOptions);
 
-  /** Does a command on keys once, and returns its reply. */
+  /** Does a command on keys once, and returns its reply. An integer beyond 2^53 is a bigint. */
   call<Reply = any>(...command: Command): Promise<Reply>;
-  call<Reply = any>(...command: [...command: Command, options: OnceOptions & PlainOptions]): Promise<Reply>;
+  call<Reply = any>(...command: [...command: Command, options: OnceOptions]): Promise<Reply>;
 
   /** The same without ONCE: for what may be done twice, such as reads and LOCK. */
   plain<Reply = any>(...command: Command): Promise<Reply>;
   plain<Reply = any>(...command: [...command: Command, options: PlainOptions]): Promise<Reply>;
 
-  /** Does all commands in one step, once, or none of them. Returns their replies. */
+  /** Does the commands in one step, once, and returns their replies; or throws CommandFailed with them. */
   transaction<Replies extends any[] = any[]>(commands: readonly Command[], options?: TransactionOptions): Promise<Replies>;
 
-  /** The next number of a sequence, or the first of `count` that follow each other. */
-  sequence(name: string, count?: number): Promise<number>;
+  /** The next number of a sequence, or the first of `count` that follow each other. Beyond 2^53 it is a bigint. */
+  sequence<Integer extends number | bigint = number>(name: string, count?: number): Promise<Integer>;
 
   /** Holds a lock while `work` runs, and returns what that returns. */
   withLock<Result>(name: string, options: LockOptions, work: (held: Held) => Result | Promise<Result>): Promise<Result>;
@@ -104,11 +112,56 @@ export interface Held {
   /** Does a command if the lock is still held, and throws LockLost otherwise. */
   call<Reply = any>(...command: Command): Promise<Reply>;
 
-  /** Does all commands in one step if the lock is still held. */
+  /** Does the commands in one step if the lock is still held. */
   transaction<Replies extends any[] = any[]>(commands: readonly Command[], options?: OnceOptions): Promise<Replies>;
 
   /** Gives the lock back. */
   release(): Promise<void>;
+}
+
+/** A job that this worker has leased. The lease is renewed in the background until `done` or `retry`. */
+export interface Job {
+  /** As `Entry.key`. */
+  readonly name: string;
+  /** Whether a node has said that the job is no longer this worker's. */
+  readonly lost: boolean;
+  /** Aborted at that moment. */
+  readonly signal: AbortSignal;
+
+  /** Removes the job and does these commands, in one step; or throws JobLost. Returns their replies. */
+  done<Replies extends any[] = any[]>(results?: readonly Command[]): Promise<Replies>;
+
+  /** Gives the job back, to be due after this time; or throws JobLost. */
+  retry(delayMs?: number): Promise<void>;
+}
+
+export interface WorkOptions {
+  /** After how long a job is due again whose handler has thrown: 10000. */
+  retryMs?: number;
+  /** The worker ends when this is aborted, after the job that it has. */
+  signal?: AbortSignal;
+  /** Gets what a handler throws. Without it, that goes to console.error. */
+  onError?: (error: any, job: Job) => void;
+}
+
+/** Jobs in a sorted set, by when they are due. */
+export class Queue {
+  /** leaseMs: how soon another worker gets a job after this process has died, 30000. */
+  constructor(client: Client, name: string, options?: { leaseMs?: number });
+
+  readonly name: string;
+
+  /** Adds a job, due now or later; `at` may be a Unix time in milliseconds. False: a job of this name is there, and stays. */
+  add(job: string | Uint8Array, options?: { delayMs?: number; at?: Date | number }): Promise<boolean>;
+
+  /** Leases the job that is due first. Null: none has become due within `waitMs` (0). An abort throws its reason. */
+  take(options?: { waitMs?: number; signal?: AbortSignal }): Promise<Job | null>;
+
+  /**
+   * Calls `handler` for one job after the other, until the client is closed. A job is done when the handler returns, unless
+   * that has called `done` or `retry` itself. Once a node has answered, this goes on trying for as long as none does.
+   */
+  work(handler: (job: Job) => unknown, options?: WorkOptions): Promise<void>;
 }
 
 export interface Change {
@@ -198,6 +251,8 @@ export interface RangeOptions {
 }
 
 export interface FollowOptions {
+  /** It begins at this time, which may be a Unix time in milliseconds, instead of after a revision. */
+  since?: Date | number;
   /** Each change has the entry that was there before it. */
   previous?: boolean;
   /** It ends after so long without a change, and throws when no node answers. */
@@ -229,11 +284,11 @@ export class History<Value extends string | Buffer = string> {
   changes(after?: number | null, options?: { previous?: boolean }): AsyncGenerator<Update<Value>, void, void>;
 
   /**
-   * All keys as a `reset`, then each change once and in order. With `after` it begins behind that revision. Whenever the
-   * history has lost that place, another `reset` comes. Once a node has answered, it goes on trying for as long as none
-   * does.
+   * All keys as a `reset`, then each change once and in order. With `after` it begins behind that revision, or with
+   * 'now' behind the newest one. Whenever the history has lost that place, another `reset`
+   * comes. Once a node has answered, it goes on trying for as long as none does.
    */
-  follow(after?: number | null, options?: FollowOptions): AsyncGenerator<Update<Value>, void, void>;
+  follow(after?: number | 'now' | null, options?: FollowOptions): AsyncGenerator<Update<Value>, void, void>;
 }
 
 export interface HttpHistoryOptions {
@@ -258,7 +313,7 @@ export class HttpHistory<Value extends string | Buffer = string> {
   readonly prefix: string;
 
   /** As `History.follow`. */
-  follow(after?: number | null, options?: Omit<FollowOptions, 'waitMs'>): AsyncGenerator<Update<Value>, void, void>;
+  follow(after?: number | 'now' | null, options?: Omit<FollowOptions, 'waitMs'>): AsyncGenerator<Update<Value>, void, void>;
 }
 
 /**
@@ -282,7 +337,7 @@ export class NotDone extends HoldfastError {}
 
 /** It was sent and may have been done. To settle it, call again with `{ once: error.once }`. */
 export class Unknown extends HoldfastError {
-  /** None in a database in memory: nothing can settle it there. */
+  /** None if nothing can settle it: in a database in memory, or when its reply is no longer kept. */
   readonly once?: string;
 }
 
@@ -295,8 +350,17 @@ export class LockLost extends HoldfastError {}
 /** The log doesn't go back that far any more. Read the keys anew, and then the changes since. */
 export class ChangesLost extends HoldfastError {}
 
-/** A key hasn't the revision that a transaction has asked for, and nothing was written. */
+/** A key isn't as a transaction has asked for, and nothing was written. */
 export class Changed extends HoldfastError {}
+
+/** Another worker has the job or has finished it, and nothing was written. */
+export class JobLost extends Changed {}
+
+/** A transaction has run, and one of its commands has failed. The others were done. It is also a ReplyError. */
+export class CommandFailed extends Error {
+  /** The reply or the error of each command. */
+  readonly replies: any[];
+}
 
 /** The history doesn't go back that far any more. It has everything from `begin` on. */
 export class Gone extends HoldfastError {

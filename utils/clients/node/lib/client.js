@@ -5,14 +5,15 @@ const { randomUUID } = require('crypto');
 const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
-const { Changed, HoldfastError, NotDone, Unknown } = require('./errors');
+const { GUARDED, checked, checkedOptions, split } = require('./commands');
+const { Changed, CommandFailed, HoldfastError, NotDone, Unknown, isRefusal } = require('./errors');
 const { acquire, holder } = require('./locks');
-const { Node, checked, within } = require('./node');
+const { Node } = require('./node');
 
 // Nothing was done, and the same request may succeed in a moment.
 const NOT_DONE = /^(TRYAGAIN|CLUSTERDOWN|MOVED|BUSY|UNBLOCKED|LOADING|ERR max number of clients reached)\b/;
-// Of those, what a node answers that is cut off or removed. Another one may not be.
-const CUT_OFF = /^(TRYAGAIN|CLUSTERDOWN|MOVED)\b/;
+// Of those, what a node answers that is cut off, removed or full. Another one may not be.
+const CUT_OFF = /^(TRYAGAIN|CLUSTERDOWN|MOVED|ERR max number of clients reached)\b/;
 // Nothing was done now, which doesn't say what became of an earlier attempt.
 const REFUSED = /^(OOM|MISCONF|ONCEFULL|NOPERM|NOAUTH|WRONGPASS)\b/;
 // What a database in memory answers to ONCE.
@@ -22,7 +23,13 @@ const ABORTED = /^EXECABORT Transaction discarded because of: /;
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 500;
 const CONNECT_MS = 1000;
-const KEEP_ALIVE_MS = 10000; // so that who waits for long notices that the node's machine is gone
+const KEEP_ALIVE_MS = 5000; // so that a long wait notices when the node's machine is gone
+// How long the server keeps a reply without PX, and at most.
+const USUAL_KEEP_MS = 600000;
+const LONGEST_KEEP_MS = 366 * 24 * 3600000;
+const KEEP_MARGIN_MS = 60000;
+const PLAIN_OPTIONS = ['waitMs', 'buffers', 'signal', 'timeoutMs', 'answerMs'];
+const ONCE_OPTIONS = ['once', 'keepMs', ...PLAIN_OPTIONS];
 
 function address(node) {
   const [, host, port = '6379'] = /^(\[[^\]]+\]|[^:]+)(?::(\d+))?$/.exec(node) || [];
@@ -30,11 +37,10 @@ function address(node) {
   return { host: host.replace(/^\[|\]$/g, ''), port: Number(port) };
 }
 
-// The options may be left out at the end of a command.
-function split(request) {
-  const last = request[request.length - 1];
-  const hasOptions = last !== null && typeof last === 'object' && !Array.isArray(last) && !Buffer.isBuffer(last);
-  return hasOptions ? [checked(request.slice(0, -1)), last] : [checked(request), {}];
+// Returns a function that gives the milliseconds since now. The monotonic clock stands still while the machine sleeps.
+function stopwatch() {
+  const [monotonicMs, wallMs] = [performance.now(), Date.now()];
+  return () => Math.max(performance.now() - monotonicMs, Date.now() - wallMs);
 }
 
 class Client {
@@ -56,98 +62,89 @@ class Client {
 
   // Does a command on keys once.
   async call(...request) {
-    const [words, { once, buffers, waitMs }] = split(request);
-    const send = (connection, id) => connection.send(id === null ? words : ['ONCE', id, ...words], buffers);
-    return this.#doOnce(send, once, waitMs);
-  }
-
-  // A database in memory has no ONCE. There a request is sent without it, and never again once it may be done.
-  async #doOnce(send, once, waitMs) {
-    const id = once ?? randomUUID();
-    try {
-      return await this.attempt((connection) => send(connection, id), { once: id, waitMs });
-    } catch (error) {
-      // An id of the caller's asks for more than that.
-      if (id === once || !IN_MEMORY.test(error.message)) throw error;
-    }
-    return this.attempt((connection) => send(connection, null), { waitMs, repeats: false });
+    const [words, options] = split('call', request, ONCE_OPTIONS);
+    return this.#doOnce((connection, prefix) => connection.send([...prefix, ...words], options.buffers), options);
   }
 
   // Without ONCE: for what may be done twice, such as reads and LOCK.
   async plain(...request) {
-    const [words, { buffers, ...limits }] = split(request);
-    return this.attempt((connection) => connection.send(words, buffers), limits);
+    const [words, options] = split('plain', request, [...PLAIN_OPTIONS, 'repeats']);
+    return this.attempt((connection) => connection.send(words, options.buffers), options);
   }
 
-  // Does all commands in one step, once, or none of them.
-  async transaction(commands, { once, buffers, ifRevisions = {} } = {}) {
+  // Does the commands in one step, once.
+  async transaction(commands, options = {}) {
+    return this[GUARDED]([], commands, options);
+  }
+
+  // The same behind commands of this library, whose replies the caller doesn't get.
+  async [GUARDED](first, commands, options = {}, isUrgent = false) {
+    const { buffers, ifRevisions = {} } = checkedOptions('transaction', options, [...ONCE_OPTIONS, 'ifRevisions']);
     const pairs = ifRevisions instanceof Map ? [...ifRevisions] : Object.entries(ifRevisions);
-    const guards = pairs.length > 0 ? [checked(['IFREV', ...pairs])] : [];
-    const listed = commands.map(checked);
-    const send = async (connection, id) => {
-      const first = id === null ? guards : [['ONCE', id], ...guards];
-      return (await connection.transaction([...first, ...listed], buffers)).slice(first.length);
-    };
-    const replies = await this.#doOnce(send, once).catch((error) => {
-      if (error.name !== 'ReplyError' || !/^CHANGED /.test(error.message)) throw error;
-      throw new Changed(error.message, { cause: error });
+    const all = [...(pairs.length > 0 ? [['IFREV', ...pairs.flat()]] : []), ...first, ...commands].map(checked);
+    const send = (connection, prefix) => connection.transaction(prefix.length > 0 ? [prefix, ...all] : all, buffers);
+    const ofExec = await this.#doOnce(send, { ...options, isUrgent }).catch((error) => {
+      throw isRefusal(error, /^CHANGED /) ? new Changed(error.message, { cause: error }) : error;
     });
+    const replies = ofExec.slice(ofExec.length - commands.length);
     // The transaction has run, so no error of one of its commands is a reason to repeat it.
     const failed = replies.find((reply) => reply instanceof Error);
-    if (failed) throw failed;
+    if (failed) throw new CommandFailed(failed, replies);
     return replies;
+  }
+
+  // Gives the request the words of ONCE. A database in memory has no ONCE: there it gets none, and is not sent again once it
+  // may be done.
+  async #doOnce(send, options) {
+    const { waitMs = 0, timeoutMs = this.timeoutMs, answerMs = this.answerMs } = options;
+    const once = options.once ?? randomUUID();
+    // The last attempt may begin after a whole wait, and wait as long again.
+    const neededMs = timeoutMs + 2 * (waitMs + answerMs) + KEEP_MARGIN_MS;
+    const keepMs = options.keepMs ?? Math.min(Math.max(neededMs, USUAL_KEEP_MS), LONGEST_KEEP_MS);
+    const prefix = checked(['ONCE', once, ...(keepMs === USUAL_KEEP_MS ? [] : ['PX', Math.ceil(keepMs)])]);
+    try {
+      return await this.attempt((connection) => send(connection, prefix), { ...options, once, keepMs });
+    } catch (error) {
+      const isDemanded = (options.once ?? options.keepMs ?? null) !== null;
+      if (isDemanded || !isRefusal(error, IN_MEMORY)) throw error;
+    }
+    return this.attempt((connection) => send(connection, []), { ...options, repeats: false });
   }
 
   // Makes a request until there is an answer. Without `repeats`, only for as long as it is surely not done.
   async attempt(request, options = {}) {
-    const { once, waitMs = 0, timeoutMs = this.timeoutMs, answerMs = this.answerMs, repeats = true } = options;
+    const { once, waitMs = 0, timeoutMs = this.timeoutMs, answerMs = this.answerMs, repeats = true, signal } = options;
+    const keepMs = options.keepMs ?? (once ? USUAL_KEEP_MS : Infinity);
     const deadline = performance.now() + timeoutMs + waitMs;
-    let pauseMs = FIRST_PAUSE_MS;
-    let inDoubt = false;
-    for (;;) {
-      const at = this.#at;
-      const state = { isSent: false };
-      let last;
+    let inDoubtMs = null; // a stopwatch, from the first attempt on that may have done it
+    let last = null;
+    for (let pauseMs = FIRST_PAUSE_MS; !this.#isClosed && !signal?.aborted; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+      if (inDoubtMs !== null && inDoubtMs() + answerMs >= keepMs) {
+        const message = `it may have been done, and its reply isn't kept for another attempt: ${last.message}`;
+        throw new Unknown(message, { cause: last });
+      }
+      const [at, state, elapsedMs] = [this.#at, { isSent: false }, stopwatch()];
       try {
-        if (this.#isClosed) throw new HoldfastError('the client is closed');
-        return await this.#ask(this.#nodes[at], request, state, waitMs, answerMs);
+        return await this.#nodes[at].ask(request, { waitMs, answerMs, isUrgent: options.isUrgent, signal }, state);
       } catch (error) {
         last = error;
       }
-      const why = last.message.replace(ABORTED, '');
-      if (last.name === 'ReplyError') {
-        if (/^INDOUBT\b/.test(why)) inDoubt = true;
-        else if (!NOT_DONE.test(why) && !(inDoubt && REFUSED.test(why))) throw last;
-      } else {
-        inDoubt ||= state.isSent;
+      const why = last.name === 'ReplyError' ? last.message.replace(ABORTED, '') : null;
+      if (why === null ? state.isSent : /^INDOUBT\b/.test(why)) inDoubtMs ??= elapsedMs;
+      else if (why !== null && !NOT_DONE.test(why) && !(inDoubtMs !== null && REFUSED.test(why))) throw last;
+      if (signal?.aborted) break;
+      if ((why === null || CUT_OFF.test(why)) && this.#at === at) this.#at = (at + 1) % this.#nodes.length;
+      if (inDoubtMs !== null && !repeats) {
+        throw new Unknown(`it may have been done, and isn't sent again without ONCE: ${last.message}`, { cause: last });
       }
-      const leaves = last.name !== 'ReplyError' || CUT_OFF.test(why);
-      if (leaves && this.#at === at) this.#at = (at + 1) % this.#nodes.length;
-      const details = { cause: last, once };
-      if (inDoubt && !repeats) {
-        throw new Unknown(`it may have been done, and isn't sent again without ONCE: ${last.message}`, details);
-      }
-      if (this.#isClosed || performance.now() + pauseMs > deadline) {
-        if (inDoubt) throw new Unknown(`no answer in time; it may have been done: ${last.message}`, details);
-        throw new NotDone(`no node could do it in time: ${last.message}`, details);
-      }
-      await pause(pauseMs * (0.5 + Math.random() / 2));
-      pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS);
+      if (this.#isClosed || performance.now() + pauseMs > deadline) break;
+      await pause(pauseMs * (0.5 + Math.random() / 2), null, { signal }).catch(() => {});
     }
-  }
-
-  async #ask(node, request, state, waitMs, answerMs) {
-    const connection = await (waitMs > 0 ? node.own() : within(answerMs, node.shared()));
-    state.isSent = connection.isOpen;
-    try {
-      const reply = await within(answerMs + waitMs, request(connection));
-      if (waitMs > 0) node.done(connection);
-      return reply;
-    } catch (error) {
-      // Others may still get their answers from a connection that was given less time than usual.
-      if (waitMs > 0 || (error.name !== 'ReplyError' && answerMs >= this.answerMs)) connection.close();
-      throw error;
-    }
+    const cause = signal?.aborted ? signal.reason : (last ?? new HoldfastError('the client is closed'));
+    const why = signal?.aborted ? 'the call is aborted' : cause.message;
+    if (inDoubtMs === null) throw new NotDone(`no node could do it in time: ${why}`, { cause });
+    const details = { cause, once: inDoubtMs() < keepMs ? once : undefined };
+    throw new Unknown(`no answer in time; it may have been done: ${why}`, details);
   }
 
   // The next number of a sequence, or the first of `count` that follow each other.
@@ -166,8 +163,8 @@ class Client {
   }
 
   async lock(name, options = {}) {
-    checked(['LOCK', name]);
-    return acquire(this, name, options);
+    const known = ['leaseMs', 'waitMs', 'shared', 'limit', 'identity', 'signal'];
+    return acquire(this, checked(['LOCK', name])[1], checkedOptions('lock', options, known));
   }
 
   async holder(name) {

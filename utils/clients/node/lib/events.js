@@ -5,7 +5,7 @@ const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
 const { Gone, HoldfastError, NotDone } = require('./errors');
-const { History, READ, updatesOf } = require('./history');
+const { History, READ, startOf, updatesOf } = require('./history');
 const { isUtf8 } = require('./names');
 
 const FIRST_PAUSE_MS = 10;
@@ -64,13 +64,14 @@ class HttpHistory {
   }
 
   // As History.follow.
-  async *follow(after = null, { previous = false, signal } = {}) {
-    let cursor = after;
+  async *follow(after = null, { since, previous = false, signal } = {}) {
+    let cursor = startOf(after, since);
     let deadline = performance.now() + this.#options.timeoutMs; // until a node has answered
     let pauseMs = FIRST_PAUSE_MS;
     while (!signal?.aborted) {
       try {
-        const reads = cursor === null ? [await this.#all(signal)] : this.#stream(cursor, previous, signal);
+        const isCursor = typeof cursor !== 'object';
+        const reads = isCursor ? this.#stream(cursor, previous, signal) : [await this.#read(cursor, previous, signal)];
         for await (const [next, updates] of reads) {
           // The first event only repeats the cursor, so a stream that ends behind it is no progress.
           if (next !== cursor) pauseMs = FIRST_PAUSE_MS;
@@ -89,8 +90,8 @@ class HttpHistory {
     }
   }
 
-  // The revision of now, and an update with all keys.
-  #all(signal) {
+  // The first cursor, and the updates up to there.
+  #read(start, previous, signal) {
     const { db, buffers, pageSize } = this.#options;
     const plain = async (command, prefix, words) => {
       const texts = words.map((word) => {
@@ -102,7 +103,7 @@ class HttpHistory {
       for await (const piece of this.#fetch('/pipeline', { method: 'POST', body }, signal)) pieces.push(piece);
       return JSON.parse(Buffer.concat(pieces)).map(resultOf).pop();
     };
-    return new History({ plain }, this.prefix, { buffers, pageSize })[READ](null);
+    return new History({ plain }, this.prefix, { buffers, pageSize })[READ](start, { previous });
   }
 
   // For each event its cursor and its updates. It ends only by an error.

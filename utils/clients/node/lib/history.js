@@ -55,6 +55,13 @@ function updatesOf(changes, buffers) {
   return updates;
 }
 
+// Where a loop begins: null for all keys, a cursor, or an object with the words of CHANGES for another place.
+function startOf(after, since) {
+  if (since === undefined) return after === 'now' ? { AFTER: 'NOW' } : after;
+  if (after !== null) throw new TypeError('give either after or since');
+  return { SINCE: Math.floor(Number(since)) };
+}
+
 // The promise's outcome, or null as soon as the signal is aborted.
 function unlessAborted(signal, promise) {
   if (!signal) return promise;
@@ -121,8 +128,17 @@ class History {
   }
 
   // All keys as a `reset`, then each change once and in order, whatever becomes of nodes.
-  async *follow(after = null, { previous, waitMs, signal } = {}) {
-    let cursor = after;
+  follow(after = null, { since, ...options } = {}) {
+    const start = startOf(after, since);
+    if (after !== 'now') return this.#follow(start, options);
+    // It is asked for at once, and not when the loop begins.
+    const now = this[READ](start).then(([cursor]) => cursor);
+    now.catch(() => {});
+    return this.#follow(now, options);
+  }
+
+  async *#follow(start, { previous, waitMs, signal }) {
+    let cursor = await start;
     let wasAnswered = false;
     let heardMs = performance.now();
     const isOver = () => signal?.aborted || this.#client.isClosed;
@@ -150,7 +166,7 @@ class History {
     }
   }
 
-  // The next cursor, and the updates up to there. Without a cursor that is one with all keys.
+  // The next cursor, and the updates up to there. Without a cursor that is one with all keys. See startOf.
   async [READ](cursor, { previous = false, blockMs } = {}) {
     if (cursor === null) {
       const pages = [];
@@ -158,7 +174,8 @@ class History {
       const { revision } = pages[0];
       return [revision, [new Update(revision, pages.flatMap((page) => page.entries), true)]];
     }
-    const options = [...given({ AFTER: cursor, LIMIT: this.#pageSize, BLOCK: blockMs }), ...(previous ? ['PREV'] : [])];
+    const start = typeof cursor === 'object' ? cursor : { AFTER: cursor };
+    const options = [...given({ ...start, LIMIT: this.#pageSize, BLOCK: blockMs }), ...(previous ? ['PREV'] : [])];
     const [next, changes] = await this.#ask('CHANGES', options, blockMs);
     return [Number(next), updatesOf(changes, this.#buffers)];
   }
@@ -239,4 +256,4 @@ class Cache {
   }
 }
 
-module.exports = { Cache, History, READ, updatesOf };
+module.exports = { Cache, History, READ, startOf, updatesOf };

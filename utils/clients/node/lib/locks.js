@@ -4,13 +4,16 @@
 const { randomUUID } = require('crypto');
 const { performance } = require('perf_hooks');
 
-const { HoldfastError, LockLost, LockTaken } = require('./errors');
-const { LONGEST_TIMER_MS } = require('./node');
+const { GUARDED } = require('./commands');
+const { HoldfastError, LockLost, LockTaken, Unknown, isRefusal } = require('./errors');
+const { after } = require('./node');
 
-// A timer that doesn't keep the process alive.
-function after(ms, action) {
-  return setTimeout(action, Math.min(ms, LONGEST_TIMER_MS)).unref();
-}
+// For the UNLOCK after an acquisition that has ended in doubt.
+const GIVE_UP = { timeoutMs: 1000, answerMs: 1000, isUrgent: true };
+const LONGEST_WAIT_MS = 3650 * 24 * 3600000;
+
+// A node that hangs leaves time to ask the next one.
+const renewalLimits = (client, leaseMs) => ({ answerMs: Math.min(client.answerMs, leaseMs / 3) });
 
 // A lock that is held. It is renewed in the background until `release`.
 class Held {
@@ -44,12 +47,12 @@ class Held {
     return (await this.transaction([command]))[0];
   }
 
-  // Does all commands in one step if the lock is still held.
+  // Does the commands in one step if the lock is still held.
   async transaction(commands, options) {
     try {
-      return (await this.#client.transaction([['HELD', this.name, this.token], ...commands], options)).slice(1);
+      return await this.#client[GUARDED]([['HELD', this.name, this.token]], commands, options);
     } catch (error) {
-      if (!/^LOCKLOST\b/.test(error.message)) throw error;
+      if (!isRefusal(error, /^LOCKLOST\b/)) throw error;
       this.#lose('somebody else may hold it');
       throw new LockLost(`the lock ${this.name} is lost`, { cause: error });
     }
@@ -63,7 +66,7 @@ class Held {
       await this.#client.plain('UNLOCK', this.name, this.#owner, 'TOKEN', this.token, limits);
     } catch (error) {
       // If no node answers, the lease ends by itself.
-      if (!(error instanceof HoldfastError)) throw error;
+      if (!(error instanceof HoldfastError) && !isRefusal(error, /^WRONGTYPE /)) throw error;
     }
   }
 
@@ -92,9 +95,10 @@ class Held {
       sentMs = performance.now(); // of the attempt that is answered
       return connection.send(['LOCK', this.name, this.#owner, this.#leaseMs, 'XX']);
     };
-    // A node that hangs leaves time to ask the next one.
-    const limits = { timeoutMs: this.#endsMs - performance.now(), answerMs: this.#leaseMs / 3 };
-    const token = await this.#client.attempt(request, limits).catch(() => undefined);
+    const limits = { ...renewalLimits(this.#client, this.#leaseMs), timeoutMs: this.#endsMs - performance.now() };
+    const token = await this.#client.attempt(request, { ...limits, isUrgent: true }).catch((error) => {
+      return isRefusal(error, /^WRONGTYPE /) ? null : undefined;
+    });
     if (this.lost) return;
     if (token === this.token) this.#extend(sentMs);
     else if (token === undefined) this.#renewal = after(this.#leaseMs / 10, () => this.#renew());
@@ -102,26 +106,38 @@ class Held {
   }
 }
 
-async function acquire(client, name, { leaseMs = 10000, waitMs = 3600000, shared = false, limit = 1, identity = '' }) {
+async function acquire(client, name, options) {
+  const { leaseMs = 10000, waitMs = 3600000, shared = false, limit = 1, identity = '', signal } = options;
   // A new one each time: who holds a lock already would get it again.
   const owner = `${identity}/${randomUUID()}`;
   const form = shared ? ['SHARED'] : limit !== 1 ? ['LIMIT', limit] : [];
-  const deadline = performance.now() + waitMs;
+  const deadline = performance.now() + Math.min(waitMs, LONGEST_WAIT_MS);
   const leftMs = () => Math.max(Math.ceil(deadline - performance.now()), 0);
   let sentMs; // of the attempt that is answered
-  const ask = (connection) => {
-    sentMs = performance.now();
-    return connection.send(['LOCK', name, owner, leaseMs, ...form, 'WAIT', leftMs()]);
+  const ask = (words, mostMs = 0) => {
+    const request = (connection) => {
+      sentMs = performance.now();
+      return connection.send(['LOCK', name, owner, leaseMs, ...words()]);
+    };
+    return client.attempt(request, { waitMs: mostMs, signal });
   };
-  for (;;) {
-    const token = await client.attempt(ask, { waitMs: leftMs() });
-    if (token === null) throw new LockTaken(`somebody else holds the lock ${name}`);
-    if (performance.now() - sentMs < leaseMs / 3) return new Held(client, name, owner, token, leaseMs, sentMs);
-    // It came after a wait, so that nobody knows how old the lease is. It begins anew.
-    sentMs = performance.now();
-    const renewed = await client.plain('LOCK', name, owner, leaseMs, 'XX');
-    if (renewed === token) return new Held(client, name, owner, token, leaseMs, sentMs);
+  let wasGranted = false;
+  try {
+    // The first request doesn't wait, so that it leaves a node that hangs.
+    for (let mostMs = 0, isFirst = true; isFirst || mostMs > 0; mostMs = leftMs(), isFirst = false) {
+      let token = await ask(() => [...form, 'WAIT', Math.min(mostMs, leftMs())], mostMs);
+      wasGranted = token !== null;
+      // It came after a wait, so that nobody knows how old the lease is. It begins anew.
+      if (wasGranted && performance.now() - sentMs >= leaseMs / 3) token = await ask(() => ['XX']);
+      if (token !== null) return new Held(client, name, owner, token, leaseMs, sentMs);
+    }
+  } catch (error) {
+    if (wasGranted || error instanceof Unknown) {
+      await client.attempt((connection) => connection.send(['UNLOCK', name, owner]), GIVE_UP).catch(() => {});
+    }
+    throw signal?.aborted ? signal.reason : error;
   }
+  throw new LockTaken(`somebody else holds the lock ${name}`);
 }
 
 // The identity of who holds the lock, for longest if they are several; null when nobody does.
@@ -130,4 +146,4 @@ async function holder(client, name) {
   return info === null ? null : info[1].slice(0, info[1].lastIndexOf('/'));
 }
 
-module.exports = { Held, acquire, holder };
+module.exports = { Held, acquire, holder, renewalLimits };

@@ -1,13 +1,12 @@
-// One node: a connection for all requests that are answered at once, and others for those that wait.
+// One node: a connection for all requests that are answered at once, and others for those that wait or are urgent.
 'use strict';
+
+const { performance } = require('perf_hooks');
 
 const Redis = require('ioredis');
 
-const MOST_IDLE = 4; // connections that waited and are kept for the next ones
+const MOST_IDLE = 4; // of those others, kept for the next requests
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
-// These change the connection, which is shared.
-const NOT_SHARED =
-  /^(AUTH|CLIENT|DISCARD|EXEC|HELLO|MONITOR|MULTI|[PS]?(UN)?SUBSCRIBE|QUIT|READ(ONLY|WRITE)|RESET|SELECT|(UN)?WATCH)$/i;
 
 // Whoever repeats a request has to know whether it may be done twice, so ioredis repeats none.
 const NO_RETRIES = {
@@ -21,41 +20,50 @@ const NO_RETRIES = {
   retryStrategy: null,
 };
 
-function checked(command) {
-  const words = command.flat();
-  for (const word of words) {
-    const known = ['string', 'number', 'bigint'].includes(typeof word) || Buffer.isBuffer(word);
-    if (!known) throw new TypeError(`${words[0]}: ${word} is neither a text, a number nor a Buffer`);
-  }
-  if (NOT_SHARED.test(words[0])) throw new TypeError(`${words[0]} needs a connection of your own`);
-  return words;
+// A timer that doesn't keep the process alive.
+function after(ms, action) {
+  return setTimeout(action, Math.min(ms, LONGEST_TIMER_MS)).unref();
 }
 
-// The promise's outcome, or an error when that takes too long.
-async function within(ms, promise) {
-  let timer;
-  const late = new Promise((_, reject) => {
+// The promise's outcome, or an error when that takes too long or the signal is aborted.
+async function within(ms, promise, signal) {
+  let timer, abort;
+  const ended = new Promise((_, reject) => {
     timer = setTimeout(() => reject(new Error(`no answer in ${Math.round(ms)} ms`)), Math.min(ms, LONGEST_TIMER_MS));
+    abort = () => reject(new Error('the call is aborted'));
   });
+  if (signal?.aborted) abort();
+  signal?.addEventListener('abort', abort);
   try {
-    return await Promise.race([promise, late]);
+    return await Promise.race([promise, ended]);
   } finally {
     clearTimeout(timer);
+    signal?.removeEventListener('abort', abort);
   }
+}
+
+// Of a reply in which integers are texts, and texts are Buffers. No integer is rounded.
+function decoded(reply, buffers, stringNumbers) {
+  if (Array.isArray(reply)) return reply.map((element) => decoded(element, buffers, stringNumbers));
+  if (Buffer.isBuffer(reply)) return buffers ? reply : reply.toString();
+  if (typeof reply !== 'string' || stringNumbers) return reply;
+  return Number.isSafeInteger(Number(reply)) ? Number(reply) : BigInt(reply);
 }
 
 class Connection {
   #first; // what is to be answered before anything else is sent
   #mayMulti = false;
   #redis;
+  #stringNumbers;
 
   constructor(options) {
-    const { db, username, password, ...others } = options;
+    const { db, username, password, stringNumbers, ...others } = options;
+    this.#stringNumbers = stringNumbers;
     this.#first = [
-      ...(password ? [['AUTH', ...(username ? [username] : []), password]] : []),
+      ...(username || password ? [['AUTH', ...(username ? [username] : []), password ?? '']] : []),
       ...(db ? [['SELECT', db]] : []),
     ];
-    this.#redis = new Redis({ ...others, ...NO_RETRIES });
+    this.#redis = new Redis({ ...others, ...NO_RETRIES, stringNumbers: true });
     this.ended = new Promise((resolve) => this.#redis.once('end', resolve));
   }
 
@@ -77,10 +85,10 @@ class Connection {
   }
 
   // Replies are as the server sends them, whatever ioredis makes of those to some commands.
-  send(words, buffers = false) {
+  async send(words, buffers = false) {
     const [name, ...args] = words;
-    const replyEncoding = buffers ? null : 'utf8';
-    return this.#redis.sendCommand(new Redis.Command(String(name).toUpperCase(), args, { replyEncoding }));
+    const command = new Redis.Command(String(name).toUpperCase(), args, { replyEncoding: null });
+    return decoded(await this.#redis.sendCommand(command), buffers, this.#stringNumbers);
   }
 
   // The replies to what is between MULTI and EXEC.
@@ -99,20 +107,110 @@ class Connection {
   }
 }
 
+// A connection on which a node is asked whether it is still there. If it isn't, the long waits that began after it end.
+class Watch {
+  hasFailed = false;
+  #answerMs;
+  #answeredMs = -Infinity;
+  #opening;
+  #ping = null;
+  #timer = null;
+  #waits = new Set();
+
+  constructor(opening, answerMs) {
+    this.#opening = opening;
+    this.#answerMs = answerMs;
+    // The node may close a connection that is idle.
+    const retire = () => (this.hasFailed ||= this.#waits.size === 0);
+    opening.then((connection) => connection.ended.then(retire), retire);
+  }
+
+  // Throws if the node leaves a PING unanswered. Sends one if the last is too old.
+  async check() {
+    if (performance.now() - this.#answeredMs < this.#answerMs / 2) return;
+    this.#ping ??= this.#sendPing().finally(() => (this.#ping = null));
+    await this.#ping;
+  }
+
+  // Until that connection is closed.
+  cover(connection) {
+    this.#waits.add(connection);
+    this.#timer ??= setInterval(() => this.check().catch(() => {}), Math.min(this.#answerMs / 4, LONGEST_TIMER_MS)).unref();
+    connection.ended.then(() => {
+      this.#waits.delete(connection);
+      if (this.#waits.size > 0) return;
+      clearInterval(this.#timer);
+      this.#timer = null;
+    });
+  }
+
+  async #sendPing() {
+    const connection = await this.#opening;
+    try {
+      await within(this.#answerMs, connection.send(['PING']));
+    } catch (error) {
+      if (error.name !== 'ReplyError') {
+        this.hasFailed = true;
+        for (const each of [connection, ...this.#waits]) each.close();
+        throw error;
+      }
+    }
+    this.#answeredMs = performance.now();
+  }
+}
+
 class Node {
   #answerMs;
   #connections = new Set();
   #idle = [];
+  #isClosed = false;
   #options;
   #shared = null;
+  #watch = null;
 
   constructor(options, answerMs) {
     this.#answerMs = answerMs;
     this.#options = options;
   }
 
+  // Makes one attempt, and sets `state.isSent` if the node may have got it.
+  async ask(request, { waitMs, answerMs, isUrgent, signal }, state) {
+    const isOwn = waitMs > 0 || isUrgent;
+    const isWatched = waitMs > this.#answerMs;
+    const opening = isWatched ? this.#watched() : isOwn ? this.#own() : this.#sharedConnection();
+    let connection;
+    try {
+      // Before a long wait, each of several steps has that limit.
+      connection = await within(isWatched ? Infinity : answerMs, opening, signal);
+    } catch (error) {
+      if (isOwn) opening.then((late) => late.close()).catch(() => {});
+      throw error;
+    }
+    state.isSent = connection.isOpen;
+    let isSound = false;
+    try {
+      const reply = await within(answerMs + waitMs, request(connection), signal);
+      isSound = true;
+      return reply;
+    } catch (error) {
+      // Others may still get their answers from the shared connection, if it was given less time than usual.
+      isSound = error.name === 'ReplyError' || (!isOwn && (signal?.aborted || answerMs < this.#answerMs));
+      // The idle ones are most likely dead, too.
+      if (!isSound && !signal?.aborted) for (const idle of this.#idle.splice(0)) idle.close();
+      throw error;
+    } finally {
+      if (!isSound || isWatched || (isOwn && this.#idle.length >= MOST_IDLE)) connection.close();
+      else if (isOwn) this.#idle.push(connection);
+    }
+  }
+
+  close() {
+    this.#isClosed = true;
+    for (const connection of this.#connections) connection.close();
+  }
+
   // The connection for requests that are answered at once.
-  shared() {
+  #sharedConnection() {
     if (this.#shared === null) {
       const opening = this.#open();
       const forget = () => {
@@ -124,8 +222,7 @@ class Node {
     return this.#shared;
   }
 
-  // One for a request that waits. Give it back by `done` when the answer is there.
-  async own() {
+  async #own() {
     while (this.#idle.length > 0) {
       const connection = this.#idle.pop();
       if (connection.isOpen) return connection;
@@ -133,16 +230,18 @@ class Node {
     return this.#open();
   }
 
-  done(connection) {
-    if (this.#idle.length < MOST_IDLE) this.#idle.push(connection);
-    else connection.close();
-  }
-
-  close() {
-    for (const connection of this.#connections) connection.close();
+  // A new one, since a connection that is older than the watch could be dead without it.
+  async #watched() {
+    if (this.#watch === null || this.#watch.hasFailed) this.#watch = new Watch(this.#open(), this.#answerMs);
+    const watch = this.#watch;
+    await watch.check();
+    const connection = await this.#open();
+    watch.cover(connection);
+    return connection;
   }
 
   #open() {
+    if (this.#isClosed) return Promise.reject(new Error('the client is closed'));
     const connection = new Connection(this.#options);
     this.#connections.add(connection);
     connection.ended.then(() => this.#connections.delete(connection));
@@ -150,4 +249,4 @@ class Node {
   }
 }
 
-module.exports = { LONGEST_TIMER_MS, Node, checked, within };
+module.exports = { Node, after };

@@ -1,9 +1,11 @@
-"""Holdfast from Python: requests that are done once, locks, sequences, histories and change logs."""
+"""Holdfast from Python: requests that are done once, locks, job queues, sequences, histories and change logs."""
 
 from .changes import Change, ChangeLog, ChangesLost
-from .client import Changed, Client, HoldfastError, NotDone, Unknown
+from .client import Client
+from .errors import Changed, CommandFailed, HoldfastError, JobLost, LockLost, NotDone, Unknown
 from .history import Cache, Entry, Gone, History, Page, Update
-from .locks import Held, Lock, LockLost
+from .jobs import Job, Queue
+from .locks import Held, Lock
 
 __all__ = [
     "Cache",
@@ -12,15 +14,19 @@ __all__ = [
     "Changed",
     "ChangesLost",
     "Client",
+    "CommandFailed",
     "Entry",
     "Gone",
     "Held",
     "History",
     "HoldfastError",
+    "Job",
+    "JobLost",
     "Lock",
     "LockLost",
     "NotDone",
     "Page",
+    "Queue",
     "Unknown",
     "Update",
 ]

@@ -3,7 +3,9 @@
 from collections.abc import Iterator
 from typing import Any, NamedTuple, Optional, Union
 
-from .client import Argument, Client, HoldfastError
+from .client import Client
+from .commands import Argument
+from .errors import HoldfastError
 from .locks import Held
 
 

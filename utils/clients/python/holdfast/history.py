@@ -4,18 +4,18 @@ import itertools
 import threading
 import time
 from collections.abc import Iterable, Iterator, MutableMapping
-from typing import Any, NamedTuple, Optional, Union
+from typing import Any, Literal, NamedTuple, Optional, Union
 
 import redis
 
-from .client import Argument, Client, HoldfastError, first_word
+from .client import Client
+from .commands import Argument
+from .errors import HoldfastError, first_word
+from .leases import LONGEST_WAIT_S, PAUSE_S, Name, Time, unix_ms
 
-Name = Union[str, bytes]
+Start = Union[int, tuple[str, Argument]]  # a cursor, or the words of CHANGES for another place
 
-# A node that is cut off says so only when a wait is over, so each one is short.
-LONGEST_WAIT_S = 1.0
 NO_PAST = "this history keeps only the order of names"
-PAUSE_S = 0.1  # after a call that no node has answered
 
 
 class Gone(HoldfastError):
@@ -139,14 +139,26 @@ class History:
             is_over = cursor >= newest or not updates
 
     def follow(
-        self, after: Optional[int] = None, *, previous: bool = False, wait_s: Optional[float] = None
+        self,
+        after: Union[int, Literal["now"], None] = None,
+        *,
+        since: Optional[Time] = None,
+        previous: bool = False,
+        wait_s: Optional[float] = None,
     ) -> Iterator[Update]:
         """All keys as a `reset`, then each change once and in order; ends after `wait_s` without one.
 
-        With `after` it begins behind that revision. Whenever the history has lost that place, another
-        `reset` comes. Once a node has answered, it goes on trying for as long as none does.
+        With `after` it begins behind that revision, or with "now" behind all that was acknowledged before
+        this call; with `since` at that time. Whenever the history has lost that place, another `reset`
+        comes. Once a node has answered, it goes on trying for as long as none does.
         """
-        cursor = after
+        if after is not None and since is not None:
+            raise ValueError("give either after or since")
+        if after == "now":
+            return self._follow(self._changes(("AFTER", "NOW"), previous)[0], previous, wait_s)
+        return self._follow(after if since is None else ("SINCE", int(unix_ms(since))), previous, wait_s)
+
+    def _follow(self, cursor: Optional[Start], previous: bool, wait_s: Optional[float]) -> Iterator[Update]:
         was_answered = False
         heard_s = time.monotonic()
         while True:
@@ -176,8 +188,8 @@ class History:
         revision = pages[0].revision
         return revision, [Update(revision, [entry for page in pages for entry in page.entries], reset=True)]
 
-    def _changes(self, after: int, previous: bool, block_ms: Optional[int] = None) -> tuple[int, list[Update]]:
-        options = _options(AFTER=after, LIMIT=self._page_size, BLOCK=block_ms)
+    def _changes(self, start: Start, previous: bool, block_ms: Optional[int] = None) -> tuple[int, list[Update]]:
+        options = [*(start if isinstance(start, tuple) else ("AFTER", start)), *_options(LIMIT=self._page_size, BLOCK=block_ms)]
         cursor, changes = self._read("CHANGES", self.prefix, *options, *(["PREV"] if previous else []))
         by_revision = itertools.groupby((_changed(*change) for change in changes), lambda entry: entry.revision)
         return cursor, [Update(revision, list(entries)) for revision, entries in by_revision]

@@ -1,62 +1,63 @@
 """Locks that know when they are lost."""
 
 import contextlib
-import secrets
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, Optional
 
 import redis
 
-from .client import Argument, Client, HoldfastError, first_word
+from .attempts import Limits
+from .client import Client
+from .commands import Argument, Command, raising_changed
+from .errors import HoldfastError, LockLost, NotDone, first_word
+from .leases import GIVE_UP, Claim, LockBase, identity_in, renewal_limits
+
+__all__ = ["Held", "Lock", "LockLost"]
 
 
-class LockLost(HoldfastError):
-    """The lock is lost, and nothing was written."""
+def _ask(client: Client, command: Callable[[], Command], limits: Limits) -> Any:
+    return client._attempt(lambda node: node.execute_command(*command()), limits)
 
 
 class Held:
     """A lock that is held. It is renewed in the background until `release`."""
 
-    def __init__(self, client: Client, name: str, owner: str, token: int, lease_ms: int, sent_s: float) -> None:
+    def __init__(self, client: Client, claim: Claim) -> None:
         self.client = client
-        self.name = name
-        self.owner = owner
-        self.token = token
-        self._lease_ms = lease_ms
-        self._is_lost = False
-        # The lease can't end before its full length is over, counted from when it was asked for.
-        self._ends_s = sent_s + lease_ms / 1000
+        self.name = claim.name
+        self.owner = claim.owner
+        self.token = claim.token
+        self._claim = claim
         self._over = threading.Event()
-        self._thread = threading.Thread(target=self._renew, name=f"lock {name}", daemon=True)
-        self._thread.start()
+        threading.Thread(target=self._renew, name=f"lock {self.name}", daemon=True).start()
 
     @property
     def lost(self) -> bool:
         """Whether somebody else may hold the lock by now. Asks no server."""
-        self._is_lost = self._is_lost or time.monotonic() >= self._ends_s
-        return self._is_lost
+        return self._over.is_set() or self._claim.lost
 
     def __call__(self, *command: Argument) -> Any:
         """Does a command if the lock is still held, and raises LockLost otherwise."""
         return self.transaction(command)[0]
 
-    def transaction(self, *commands: Iterable[Argument], once: Optional[str] = None) -> list[Any]:
-        """Does all commands in one step if the lock is still held."""
+    def transaction(
+        self, *commands: Iterable[Argument], once: Optional[str] = None, keep_s: Optional[float] = None
+    ) -> list[Any]:
+        """Does the commands in one step if the lock is still held."""
         try:
-            return self.client.transaction(("HELD", self.name, self.token), *commands, once=once)[1:]
-        except redis.ResponseError as error:
-            if first_word(error) != "LOCKLOST":
-                raise
-            self._is_lost = True
-            raise LockLost(f"the lock {self.name} is lost") from error
+            with raising_changed(), self._claim.guarding() as guards:
+                return self.client._guarded(guards, commands, once=once, keep_s=keep_s)
+        except LockLost:
+            self._over.set()
+            raise
 
     def wait_lost(self, timeout_s: Optional[float] = None) -> bool:
         """Waits until the lock is lost or given back; False when the time is up before."""
         deadline = None if timeout_s is None else time.monotonic() + timeout_s
-        while not self.lost and not self._over.is_set():
-            left_s = self._ends_s - time.monotonic()
+        while not self.lost:
+            left_s = self._claim.ends_s - time.monotonic()
             if deadline is not None:
                 if time.monotonic() >= deadline:
                     return False
@@ -67,39 +68,29 @@ class Held:
     def release(self) -> None:
         """Gives the lock back. What was taken since by others stays theirs."""
         self._over.set()
-        self._thread.join()
-        self._is_lost = True
-        # If no node answers, the lease ends by itself.
-        with contextlib.suppress(HoldfastError):
-            self.client.plain("UNLOCK", self.name, self.owner, "TOKEN", self.token)
+        try:
+            _ask(self.client, self._claim.release, self.client._limits())
+        except HoldfastError:
+            pass  # no node answers, and the lease ends by itself
+        except redis.ResponseError as error:
+            if first_word(error) != "WRONGTYPE":
+                raise
 
     def _renew(self) -> None:
-        third_s = self._lease_ms / 3000
-        pause_s = third_s
-        while not self._over.wait(pause_s) and not self.lost:
-            sent_s = 0.0
-
-            def request(node: redis.Redis) -> Any:
-                nonlocal sent_s
-                sent_s = time.monotonic()  # of the attempt that is answered
-                return node.execute_command("LOCK", self.name, self.owner, self._lease_ms, "XX")
-
-            pause_s = third_s
+        claim = self._claim
+        limits = renewal_limits(self.client._limits(), claim.lease_ms)
+        pause_s = claim.lease_ms / 3000
+        while not self.wait_lost(pause_s):
             try:
-                # A node that hangs leaves time to ask the next one.
-                left_s = self._ends_s - time.monotonic()
-                token = self.client.attempt(request, timeout_s=left_s, answer_s=third_s)
-            except (HoldfastError, redis.RedisError):
-                pause_s = third_s / 3
-                continue
-            if token == self.token:
-                self._ends_s = sent_s + self._lease_ms / 1000
-            else:
-                self._is_lost = True
+                claim.grant(_ask(self.client, claim.renewal, limits._replace(timeout_s=claim.ends_s - time.monotonic())))
+                pause_s = claim.lease_ms / 3000
+            except (HoldfastError, redis.RedisError) as error:
+                pause_s = claim.pause_after(error)
+        self._over.set()
 
 
-class Lock:
-    """`with Lock("jobs", lease_ms=2000) as held:` holds a lock while the block runs.
+class Lock(LockBase[Held]):
+    """`with Lock("jobs", lease_ms=2000) as held:` holds a lock while the block runs. Threads may share the object.
 
     lease_ms: how soon others get the lock after this process has died. wait_s: how long to wait for
     it, in line; TimeoutError afterwards. shared: with all others who share it, as readers do. limit:
@@ -117,46 +108,40 @@ class Lock:
         identity: str = "",
         client: Optional[Client] = None,
     ) -> None:
-        self.name = name
+        super().__init__(name, lease_ms, wait_s, shared, limit, identity)
         self.client = client or Client()
-        self._lease_ms = lease_ms
-        self._wait_s = wait_s
-        self._form: tuple[Argument, ...] = ("SHARED",) if shared else ("LIMIT", limit) if limit != 1 else ()
-        self._identity = identity
-        self._held: Optional[Held] = None
 
     def acquire(self) -> Held:
-        # A new one each time: who holds a lock already would get it again.
-        owner = f"{self._identity}/{secrets.token_hex(16)}"
-        deadline = time.monotonic() + self._wait_s
-        while True:
-            sent_s = time.monotonic()
-            # A wait that ends with the lease at the latest: the lease counts from its grant.
-            wait_ms = int(max(deadline - sent_s, 0) * 1000)
-            command = ("LOCK", self.name, owner, self._lease_ms, *self._form, "WAIT", wait_ms)
-            token = self.client.plain(*command, waits_s=wait_ms / 1000)
-            if token is None:
-                raise TimeoutError(f"somebody else holds the lock {self.name}")
-            if time.monotonic() - sent_s < self._lease_ms / 3000:
-                return Held(self.client, self.name, owner, token, self._lease_ms, sent_s)
-            # It came after a wait, so that nobody knows how old the lease is. It begins anew.
-            sent_s = time.monotonic()
-            if self.client.plain("LOCK", self.name, owner, self._lease_ms, "XX") == token:
-                return Held(self.client, self.name, owner, token, self._lease_ms, sent_s)
+        claim = self._claim()
+        try:
+            self._await_grant(claim)
+        except BaseException as error:
+            if claim.is_in_doubt(error):
+                with contextlib.suppress(HoldfastError, redis.RedisError):
+                    _ask(self.client, claim.release, GIVE_UP)
+            raise
+        return Held(self.client, claim)
+
+    def _await_grant(self, claim: Claim) -> None:
+        is_closed = self.client._closed_from_now()
+        # The first request doesn't wait, so that it leaves a node that hangs.
+        limits = self.client._limits()
+        while not is_closed():
+            token = _ask(self.client, lambda: claim.request(limits.waits_s), limits)
+            if token is not None and claim.has_waited():
+                token = _ask(self.client, claim.renewal, self.client._limits())
+            if token is not None:
+                return claim.grant(token)
+            limits = self.client._limits(claim.next_wait_s())
+        raise NotDone("the client is closed")
 
     def holder(self) -> Optional[str]:
         """The identity of who holds the lock; None when nobody does."""
-        info = self.client.plain("LOCKINFO", self.name)
-        if info is None:
-            return None
-        owner = info[1]
-        return (owner.decode() if isinstance(owner, bytes) else str(owner)).rpartition("/")[0]
+        return identity_in(self.client.plain("LOCKINFO", self.name))
 
     def __enter__(self) -> Held:
-        self._held = self.acquire()
-        return self._held
+        return self._enter(self.acquire())
 
     def __exit__(self, *_: object) -> None:
-        held, self._held = self._held, None
-        if held is not None:
+        if (held := self._exit()) is not None:
             held.release()

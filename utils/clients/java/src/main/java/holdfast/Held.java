@@ -7,7 +7,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 import redis.clients.jedis.exceptions.JedisDataException;
 
 /** A lock that is held. It is renewed in the background until it is closed. Any thread may use it. */
@@ -27,7 +26,7 @@ public final class Held implements AutoCloseable {
     this.lease = lease;
     token = grant.token().asLong();
     ends = grant.sent() + lease.toNanos();
-    Node.startDaemon("holdfast lock " + lock.name, this::renew);
+    Node.THREADS.execute(this::renew);
   }
 
   /** The fencing token, which rises with each grant of the lock. */
@@ -45,7 +44,7 @@ public final class Held implements AutoCloseable {
 
   /** Waits until the lock is lost or closed. Returns false when the time is up before. */
   public boolean awaitLost(Duration timeout) throws InterruptedException {
-    long deadline = System.nanoTime() + timeout.toNanos();
+    long deadline = System.nanoTime() + Nodes.bounded(timeout).toNanos();
     while (!isLost()) {
       long now = System.nanoTime();
       if (deadline - now <= 0) {
@@ -68,10 +67,8 @@ public final class Held implements AutoCloseable {
 
   /** The same with an id of your own, or that of an Unknown. */
   public List<Reply> transactionOnce(String id, List<?>... commands) {
-    Stream<List<?>> guard = Stream.of(List.of("HELD", lock.name, token));
-    List<?>[] all = Stream.concat(guard, Stream.of(commands)).toArray(List<?>[]::new);
     try {
-      return lock.client.once(id).transaction(all).subList(1, all.length);
+      return lock.client.once(id).guarded(List.of(List.of("HELD", lock.name, token)), commands);
     } catch (JedisDataException error) {
       if (!Nodes.firstWord(error).equals("LOCKLOST")) {
         throw error;
@@ -85,14 +82,7 @@ public final class Held implements AutoCloseable {
   @Override
   public void close() {
     over.countDown();
-    boolean interrupted = Thread.interrupted();
-    try {
-      lock.unlock(lease, "UNLOCK", lock.name, owner, "TOKEN", token);
-    } finally {
-      if (interrupted) {
-        Thread.currentThread().interrupt();
-      }
-    }
+    lock.unlock(lease, "UNLOCK", lock.name, owner, "TOKEN", token);
   }
 
   private void renew() {
@@ -108,8 +98,7 @@ public final class Held implements AutoCloseable {
 
   /** Returns whether a node has answered. */
   private boolean renewOnce() {
-    // A node that hangs leaves time to ask the next one.
-    Limits limits = new Limits(Duration.ofNanos(ends - System.nanoTime()), lease.dividedBy(3), Duration.ZERO);
+    Limits limits = lock.client.limits.renewing(lease, Duration.ofNanos(ends - System.nanoTime()));
     try {
       Grant grant = lock.ask(limits, owner, lease, () -> List.of("XX"));
       if (grant.token().isNull() || grant.token().asLong() != token) {
@@ -118,7 +107,12 @@ public final class Held implements AutoCloseable {
         ends = grant.sent() + lease.toNanos();
       }
       return true;
-    } catch (HoldfastException | JedisDataException error) {
+    } catch (JedisDataException error) {
+      if (Nodes.firstWord(error).equals("WRONGTYPE")) {
+        over.countDown();
+      }
+      return false;
+    } catch (HoldfastException error) {
       return false;
     }
   }

@@ -1,6 +1,7 @@
 package holdfast;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -43,6 +44,9 @@ public final class History {
     }
   }
 
+  /** Where CHANGES begins. */
+  private record Place(String word, long number) {}
+
   private final Client client;
   private final String prefix;
 
@@ -56,6 +60,11 @@ public final class History {
     client.plain("HISTORY", "KEEP", prefix, time.toMillis());
   }
 
+  /** The same, with a limit for the size of what it remembers. */
+  public void keep(Duration time, long mostBytes) {
+    client.plain("HISTORY", "KEEP", prefix, time.toMillis(), "BYTES", mostBytes);
+  }
+
   /**
    * Hands each change to {@code handler}, once and in order, until that returns false. Once a node
    * has answered, it goes on trying for as long as none does.
@@ -64,18 +73,30 @@ public final class History {
    *     Another such update comes whenever the history has lost the place.
    */
   public void follow(long after, Predicate<Update> handler) throws InterruptedException {
-    long cursor = after;
-    boolean hasPlace = after != 0;
+    followFrom(after == 0 ? null : new Place("AFTER", after), handler);
+  }
+
+  /** The same from behind the newest revision on. */
+  public void followFromNow(Predicate<Update> handler) throws InterruptedException {
+    followFrom(new Place("AFTER", client.plain("CHANGES", prefix, "AFTER", "NOW").asList().get(0).asLong()), handler);
+  }
+
+  /** The same from this time on. */
+  public void followSince(Instant time, Predicate<Update> handler) throws InterruptedException {
+    followFrom(new Place("SINCE", time.toEpochMilli()), handler);
+  }
+
+  /** Without a place it begins with all keys. */
+  private void followFrom(Place place, Predicate<Update> handler) throws InterruptedException {
     for (boolean wasAnswered = false; ; wasAnswered = true) {
       Deque<Update> updates = new ArrayDeque<>();
       try {
-        cursor = hasPlace ? readChanges(cursor, updates) : readAll(updates);
-        hasPlace = true;
+        place = new Place("AFTER", place != null ? readChanges(place, updates) : readAll(updates));
       } catch (JedisDataException error) {
         if (!Nodes.firstWord(error).equals("GONE")) {
           throw error;
         }
-        hasPlace = false;
+        place = null;
         Thread.sleep(PAUSE_MS);
       } catch (HoldfastException error) {
         Thread.sleep(PAUSE_MS); // throws if an interrupt was the cause
@@ -109,10 +130,10 @@ public final class History {
   }
 
   /** Returns where to go on from. */
-  private long readChanges(long after, Deque<Update> updates) {
+  private long readChanges(Place place, Deque<Update> updates) {
     long blockMs = Math.max(Math.min(LONGEST_BLOCK_MS, client.limits.answer().toMillis() / 5), 1);
     List<Reply> reply =
-        client.plain("CHANGES", prefix, "AFTER", after, "LIMIT", PAGE_SIZE, "BLOCK", blockMs).asList();
+        client.plain("CHANGES", prefix, place.word(), place.number(), "LIMIT", PAGE_SIZE, "BLOCK", blockMs).asList();
     for (Reply change : reply.get(1).asList()) {
       Entry entry = entryOf(change.asList().subList(1, 4)); // after the kind of change
       if (updates.isEmpty() || updates.getLast().revision() != entry.revision()) {

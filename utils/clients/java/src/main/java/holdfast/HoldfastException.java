@@ -1,5 +1,6 @@
 package holdfast;
 
+import java.util.List;
 import java.util.Optional;
 
 /** What can go wrong, apart from errors that the server answers: those are JedisDataExceptions. */
@@ -29,7 +30,10 @@ public abstract sealed class HoldfastException extends RuntimeException {
       this.once = once;
     }
 
-    /** The id that settles it with {@link Client#once}. Empty if the request had none. */
+    /**
+     * The id that settles it with {@link Client#once}. Empty if nothing can: in a database in memory,
+     * or when its reply is no longer kept.
+     */
     public Optional<String> once() {
       return Optional.ofNullable(once);
     }
@@ -38,9 +42,16 @@ public abstract sealed class HoldfastException extends RuntimeException {
   /** A transaction has run, and one of its commands has failed. As in Redis, the others were done. */
   public static final class CommandFailed extends HoldfastException {
     private static final long serialVersionUID = 1L;
+    private final transient List<Reply> replies;
 
-    CommandFailed(Throwable cause) {
+    CommandFailed(Throwable cause, List<Reply> replies) {
       super("a command of the transaction failed, the others were done: " + cause.getMessage(), cause);
+      this.replies = replies;
+    }
+
+    /** The reply of each command; see {@link Reply#isError}. */
+    public List<Reply> replies() {
+      return replies;
     }
   }
 

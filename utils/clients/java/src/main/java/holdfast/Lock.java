@@ -6,11 +6,15 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import java.util.function.Supplier;
+import redis.clients.jedis.exceptions.JedisDataException;
 
 /** A lock's name and options. Once they are set, any thread may acquire it, each for itself. */
 public final class Lock {
   /** The answer to a LOCK, with when the attempt was sent that got it, by System.nanoTime. */
   record Grant(Reply token, long sent) {}
+
+  /** For the UNLOCK after an acquisition that has ended in doubt. */
+  private static final Duration GIVE_UP = Duration.ofSeconds(1);
 
   final Client client;
   final String name;
@@ -25,13 +29,13 @@ public final class Lock {
 
   /** How soon others get the lock after this process has died; 10 s by default. */
   public Lock lease(Duration time) {
-    lease = time;
+    lease = Nodes.bounded(time);
     return this;
   }
 
   /** How long to wait for the lock, in line; an hour by default. */
   public Lock waitAtMost(Duration time) {
-    patience = time;
+    patience = Nodes.bounded(time);
     return this;
   }
 
@@ -64,7 +68,7 @@ public final class Lock {
     try {
       return new Held(this, owner, lease, awaitGrant(owner));
     } catch (HoldfastException.NotDone | HoldfastException.Unknown error) {
-      Node.startDaemon("holdfast unlock", () -> unlock(lease, "UNLOCK", name, owner));
+      unlock(GIVE_UP, "UNLOCK", name, owner);
       if (Thread.interrupted()) {
         throw new InterruptedException("while waiting for the lock " + name);
       }
@@ -108,16 +112,20 @@ public final class Lock {
           List<Object> command = new ArrayList<>(List.of("LOCK", name, owner, time.toMillis()));
           command.addAll(words.get());
           long sent = System.nanoTime();
-          return new Grant(Node.call(connection, Node.encode(command)), sent);
+          return new Grant(Commands.call(connection, Commands.encode(command)), sent);
         });
   }
 
-  /** Tries for at most one lease, after which the lock has ended by itself. */
+  /** Tries for this time, also in an interrupted thread. */
   void unlock(Duration time, Object... command) {
     try {
-      client.withTimeouts(time, client.limits.answer()).plain(command);
+      Nodes.despiteInterrupt(() -> client.with(client.limits.renewing(time, time)).plain(command));
     } catch (HoldfastException.NotDone | HoldfastException.Unknown error) {
-      // No node answers, and nothing else can be done.
+      // No node answers, and the lease ends by itself.
+    } catch (JedisDataException error) {
+      if (!Nodes.firstWord(error).equals("WRONGTYPE")) {
+        throw error;
+      }
     }
   }
 }

@@ -16,6 +16,11 @@ public final class Reply {
     return value == null;
   }
 
+  /** Whether it is the error of one command in a transaction. Reading it throws that error. */
+  public boolean isError() {
+    return value instanceof JedisDataException;
+  }
+
   /** An integer, or a text that is one. */
   public long asLong() {
     return value instanceof Long number ? number : Long.parseLong(asString());

@@ -1,0 +1,264 @@
+package holdfast
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+const (
+	keepAlive = 5 * time.Second // so that a long wait notices when the node's machine is gone
+	mostIdle  = 4
+)
+
+var errSilent = errors.New("holdfast: the node has fallen silent during a wait")
+
+// node has a pool for ordinary requests. One that waits or is urgent gets a connection of its own,
+// which only closing can end.
+type node struct {
+	open    context.Context // ends when the client is closed
+	options redis.Options
+	answer  time.Duration
+
+	mutex sync.Mutex
+	pool  *redis.Client
+	idle  []*redis.Client // with one connection each
+	watch *watch
+}
+
+func newNode(open context.Context, options redis.Options, answer time.Duration) *node {
+	n := &node{open: open, options: options, answer: answer}
+	n.pool = n.newPool()
+	return n
+}
+
+// dialerOf marks every error of a dial as that, also one of TLS.
+func dialerOf(options redis.Options) func(context.Context, string, string) (net.Conn, error) {
+	plain := &net.Dialer{Timeout: options.DialTimeout, KeepAlive: keepAlive}
+	dial := options.Dialer
+	if dial == nil && options.TLSConfig != nil {
+		dial = (&tls.Dialer{NetDialer: plain, Config: options.TLSConfig}).DialContext
+	} else if dial == nil {
+		dial = plain.DialContext
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		connection, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, notSentError{err}
+		}
+		return connection, nil
+	}
+}
+
+func (n *node) newPool() *redis.Client {
+	options := n.options
+	return redis.NewClient(&options)
+}
+
+// newConnection returns one that connects at its first command.
+func (n *node) newConnection() *redis.Client {
+	options := n.options
+	options.PoolSize, options.MinIdleConns = 1, 0
+	return redis.NewClient(&options)
+}
+
+// ask makes one attempt.
+func ask[T any](ctx context.Context, c *Client, n *node, do request[T]) (T, error) {
+	if c.wait > 0 || c.isUrgent {
+		return askAlone(ctx, c, n, do)
+	}
+	n.mutex.Lock()
+	pool := n.pool
+	n.mutex.Unlock()
+	limited, cancel := context.WithTimeout(ctx, c.answer)
+	defer cancel()
+	reply, err := unlessCancelled(ctx, func() (T, error) {
+		reply, err := do(limited, pool)
+		if err == context.DeadlineExceeded { // only a wait for a connection returns it unwrapped
+			err = notSentError{err}
+		}
+		return reply, err
+	})
+	if outcomeOf(err) == noAnswer && isRunning(ctx) {
+		n.replace(pool)
+	}
+	return reply, err
+}
+
+// isRunning reports whether the context can't be why an attempt has ended. A socket may see a
+// deadline before the context does.
+func isRunning(ctx context.Context) bool {
+	deadline, hasOne := ctx.Deadline()
+	return ctx.Err() == nil && (!hasOne || time.Now().Before(deadline))
+}
+
+// unlessCancelled returns as soon as the context is cancelled. go-redis heeds only its deadline.
+func unlessCancelled[T any](ctx context.Context, do func() (T, error)) (T, error) {
+	if ctx.Done() == nil {
+		return do()
+	}
+	var reply T
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		reply, err = do()
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+		if ctx.Err() != context.DeadlineExceeded {
+			var none T
+			return none, ctx.Err()
+		}
+		<-done
+	}
+	return reply, err
+}
+
+// replace gives up the idle connections after one has had no answer: they are most likely dead, too.
+// It does so for the pool, unless that is nil or has been replaced already.
+func (n *node) replace(pool *redis.Client) {
+	n.mutex.Lock()
+	idle := n.idle
+	n.idle = nil
+	if pool == n.pool && n.open.Err() == nil {
+		n.pool = n.newPool()
+		// Requests that are under way in it may still get their answers.
+		over, stop := context.WithTimeout(n.open, 2*n.answer)
+		context.AfterFunc(over, func() { stop(); _ = pool.Close() })
+	}
+	n.mutex.Unlock()
+	for _, connection := range idle {
+		_ = connection.Close()
+	}
+}
+
+func askAlone[T any](caller context.Context, c *Client, n *node, do request[T]) (reply T, err error) {
+	ctx, end := context.WithCancelCause(caller)
+	defer end(nil)
+	defer context.AfterFunc(n.open, func() { end(redis.ErrClosed) })()
+	isWatched := c.wait > n.answer
+	if isWatched {
+		if err := n.currentWatch().cover(ctx, end); err != nil {
+			return reply, notSentError{err}
+		}
+	}
+	// A connection that is older than the watch could be dead without it.
+	connection := n.take(isWatched)
+	stayOpen := context.AfterFunc(ctx, func() { _ = connection.Close() })
+	limited, cancel := context.WithTimeout(ctx, c.answer+c.wait)
+	defer cancel()
+	reply, err = do(limited, connection)
+	hasAnswer := outcomeOf(err) == answered || replyOf(err) != ""
+	if stayOpen() {
+		n.giveBack(connection, hasAnswer && !isWatched)
+	}
+	if !hasAnswer && isRunning(caller) {
+		n.replace(nil)
+	}
+	if !hasAnswer && context.Cause(ctx) != nil {
+		err = fmt.Errorf("%w: %w", context.Cause(ctx), err)
+	}
+	return reply, err
+}
+
+func (n *node) take(isNew bool) *redis.Client {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if isNew || len(n.idle) == 0 {
+		return n.newConnection()
+	}
+	connection := n.idle[len(n.idle)-1]
+	n.idle = n.idle[:len(n.idle)-1]
+	return connection
+}
+
+func (n *node) giveBack(connection *redis.Client, isUseful bool) {
+	n.mutex.Lock()
+	keeps := isUseful && len(n.idle) < mostIdle && n.open.Err() == nil
+	if keeps {
+		n.idle = append(n.idle, connection)
+	}
+	n.mutex.Unlock()
+	if !keeps {
+		_ = connection.Close()
+	}
+}
+
+// close requires that n.open has ended.
+func (n *node) close() error {
+	n.replace(nil)
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	return n.pool.Close()
+}
+
+// watch is a connection on which a node is asked whether it is still there, for the long waits that
+// began after it.
+type watch struct {
+	connection *redis.Client
+	answer     time.Duration
+	lives      context.Context // ends when a PING stays unanswered
+	fail       context.CancelCauseFunc
+
+	mutex    sync.Mutex
+	answered time.Time
+}
+
+func (n *node) currentWatch() *watch {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.watch == nil || n.watch.lives.Err() != nil {
+		w := &watch{connection: n.newConnection(), answer: n.answer}
+		w.lives, w.fail = context.WithCancelCause(n.open)
+		context.AfterFunc(w.lives, func() { _ = w.connection.Close() })
+		n.watch = w
+	}
+	return n.watch
+}
+
+// cover returns when the node has answered. From then on it ends the wait if the node falls silent.
+func (w *watch) cover(wait context.Context, end context.CancelCauseFunc) error {
+	isThere := make(chan struct{})
+	go func() {
+		if err := w.check(); err != nil {
+			end(err)
+			return
+		}
+		close(isThere)
+		for wait.Err() == nil {
+			if w.check() != nil {
+				end(errSilent)
+			}
+			sleep(wait, w.answer/4)
+		}
+	}()
+	select {
+	case <-isThere:
+		return nil
+	case <-wait.Done():
+		return context.Cause(wait)
+	}
+}
+
+// check fails if the node has left a PING unanswered. It sends one if the last is too old.
+func (w *watch) check() error {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	if w.lives.Err() == nil && time.Since(w.answered) >= w.answer/2 {
+		limited, cancel := context.WithTimeout(w.lives, w.answer)
+		defer cancel()
+		if err := w.connection.Ping(limited).Err(); err != nil && replyOf(err) == "" {
+			w.fail(err)
+		}
+		w.answered = time.Now()
+	}
+	return context.Cause(w.lives)
+}

@@ -1,0 +1,143 @@
+"""The connections to one node, for the tasks of one event loop."""
+
+import asyncio
+import contextlib
+import math
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Optional
+
+import redis
+from redis.asyncio import Redis
+from redis.asyncio.retry import Retry
+from redis.backoff import NoBackoff
+
+from ..attempts import CONNECT_S, NO_ANSWER, Address, Limits, redis_options
+
+Request = Callable[[Redis], Awaitable[Any]]
+
+
+async def _close(connection: Redis) -> None:
+    with contextlib.suppress(*NO_ANSWER):
+        await connection.connection_pool.disconnect()
+
+
+async def _end(task: "asyncio.Future[Any]") -> None:
+    task.cancel()
+    task.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
+    await asyncio.wait([task], timeout=CONNECT_S)
+
+
+class Watch:
+    """A connection on which a node is asked whether it is still there, for the long waits that began after it."""
+
+    def __init__(self, connection: Redis, answer_s: float) -> None:
+        self.failure: Optional[Exception] = None
+        self.connection = connection
+        self._answer_s = answer_s
+        self._answered_s = -math.inf
+        self._lock = asyncio.Lock()
+
+    async def check(self) -> None:
+        """Raises if the node has left a PING unanswered. Sends one if the last is too old."""
+        async with self._lock:
+            if self.failure is None and time.monotonic() - self._answered_s >= self._answer_s / 2:
+                await self._ping()
+        if self.failure is not None:
+            raise self.failure
+
+    async def _ping(self) -> None:
+        try:
+            with contextlib.suppress(redis.ResponseError):
+                await asyncio.wait_for(self.connection.execute_command("PING"), self._answer_s)
+            self._answered_s = time.monotonic()
+        except (asyncio.TimeoutError, *NO_ANSWER) as error:
+            self.failure = error if isinstance(error, redis.RedisError) else redis.TimeoutError("no answer to PING")
+            await _close(self.connection)
+
+
+class Node:
+    """Each attempt has a connection to itself, which is closed unless its reply has come.
+
+    So a cancelled call leaves no reply behind for the next one, as it may in the pools of redis-py 4.
+    """
+
+    def __init__(self, address: Address, answer_s: float, options: Mapping[str, Any], most_idle: int) -> None:
+        self._answer_s = answer_s
+        self._options = redis_options(address, answer_s, options)
+        self._most_idle = most_idle
+        self._idle = [self._connection()]
+        self.shapes = self._idle[0].response_callbacks
+        self._running: set[asyncio.Future[Any]] = set()
+        self._watch: Optional[Watch] = None
+
+    def _connection(self) -> Redis:
+        """It connects at its first command."""
+        return Redis(**self._options | {"socket_timeout": None, "retry": Retry(NoBackoff(), 0)})
+
+    async def ask(self, request: Request, limits: Limits) -> Any:
+        """Makes one attempt."""
+        try:
+            watch = await self._checked_watch() if limits.needs_watch else None
+            # A connection that is older than the watch could be dead without it.
+            connection = self._idle.pop() if self._idle and watch is None else self._connection()
+            return await self._run(request, connection, limits, watch)
+        except NO_ANSWER:
+            await self._close_idle()  # they are most likely dead, too
+            raise
+
+    async def _run(self, request: Request, connection: Redis, limits: Limits, watch: Optional[Watch]) -> Any:
+        task = asyncio.ensure_future(request(connection))
+        self._running.add(task)
+        try:
+            await self._await_reply(task, limits, watch)
+            if task.cancelled():
+                raise redis.ConnectionError("the client is closed")
+            return task.result()
+        finally:
+            self._running.discard(task)
+            has_reply = task.done() and not task.cancelled() and isinstance(task.exception(), (type(None), redis.ResponseError))
+            if has_reply and len(self._idle) < self._most_idle:
+                self._idle.append(connection)
+            else:
+                await _end(task)
+                await _close(connection)
+
+    async def _await_reply(self, task: "asyncio.Future[Any]", limits: Limits, watch: Optional[Watch]) -> None:
+        until_s = time.monotonic() + limits.answer_s + limits.waits_s
+        while True:
+            left_s = until_s - time.monotonic()
+            await asyncio.wait([task], timeout=left_s if watch is None else min(left_s, self._answer_s / 2))
+            if task.done():
+                return
+            if time.monotonic() >= until_s:
+                raise redis.TimeoutError("Timeout reading from the node")
+            try:
+                if watch is not None:
+                    await watch.check()
+            except NO_ANSWER as error:
+                if not task.done():
+                    raise redis.TimeoutError("the node has fallen silent during a wait") from error
+
+    async def _checked_watch(self) -> Watch:
+        if self._watch is None or self._watch.failure is not None:
+            self._watch = Watch(self._connection(), self._answer_s)
+        watch = self._watch
+        try:
+            await watch.check()
+        except redis.AuthenticationError:
+            raise
+        except NO_ANSWER as error:
+            raise redis.ConnectionError(f"Error connecting to the node before a wait: {error}") from error
+        return watch
+
+    async def _close_idle(self) -> None:
+        idle, self._idle = self._idle, []
+        await asyncio.gather(*map(_close, idle))
+
+    async def close(self) -> None:
+        await asyncio.gather(*map(_end, self._running))
+        await self._close_idle()
+        watch, self._watch = self._watch, None
+        if watch is not None:
+            await _close(watch.connection)
