@@ -15,7 +15,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 sys.path += [str(ROOT / "tests/integration"), str(HERE.parent)]
 
-from harness import clean_environment, equal  # noqa: E402
+from harness import clean_environment, equal, pause  # noqa: E402
 from npm import install_node_modules  # noqa: E402
 
 OUT = ROOT / "build/clients"
@@ -130,6 +130,9 @@ class Program:
     @property
     def pid(self) -> int:
         return self.process.pid
+
+    def pause(self) -> None:
+        pause(self.process)
 
     def tell(self, line: str) -> None:
         print(line, file=self.process.stdin, flush=True)

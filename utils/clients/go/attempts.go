@@ -21,7 +21,7 @@ const (
 )
 
 // request is one attempt. It may outlive its caller, so it returns all that it has found.
-type request[T any] func(ctx context.Context, node *redis.Client) (T, error)
+type request[T any] func(ctx context.Context, node *link) (T, error)
 
 // receipt is the id of a request, and how long the server keeps its reply. Without ONCE it is empty.
 type receipt struct {
@@ -37,7 +37,7 @@ func (r receipt) isForgotten(began time.Time, more time.Duration) bool {
 
 // doOnce gives the request the words of ONCE. A database in memory has no ONCE: there it gets nil,
 // and is not sent again once it may be done.
-func doOnce[T any](ctx context.Context, c *Client, do func(context.Context, *redis.Client, []any) (T, error)) (T, error) {
+func doOnce[T any](ctx context.Context, c *Client, do func(context.Context, *link, []any) (T, error)) (T, error) {
 	once := receipt{id: c.once, keep: c.keep}
 	if once.id == "" {
 		once.id = newID()
@@ -50,14 +50,14 @@ func doOnce[T any](ctx context.Context, c *Client, do func(context.Context, *red
 	if once.keep != usualKeep {
 		words = append(words, "PX", millisUp(once.keep))
 	}
-	reply, err := attempt(ctx, c, once, true, func(ctx context.Context, node *redis.Client) (T, error) {
+	reply, err := attempt(ctx, c, once, true, func(ctx context.Context, node *link) (T, error) {
 		return do(ctx, node, words)
 	})
 	isDemanded := c.once != "" || c.keep != 0
 	if isDemanded || !strings.HasPrefix(replyOf(err), "ERR this database is in memory only, and has no log for ONCE") {
 		return reply, err
 	}
-	return attempt(ctx, c, receipt{}, false, func(ctx context.Context, node *redis.Client) (T, error) {
+	return attempt(ctx, c, receipt{}, false, func(ctx context.Context, node *link) (T, error) {
 		return do(ctx, node, nil)
 	})
 }

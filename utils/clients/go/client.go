@@ -198,8 +198,8 @@ func (c *Client) Do(ctx context.Context, command ...any) *redis.Cmd {
 	if err != nil {
 		return redis.NewCmdResult(nil, err)
 	}
-	return redis.NewCmdResult(doOnce(ctx, c, func(ctx context.Context, node *redis.Client, once []any) (any, error) {
-		return node.Do(ctx, append(slices.Clip(once), command...)...).Result()
+	return redis.NewCmdResult(doOnce(ctx, c, func(ctx context.Context, node *link, once []any) (any, error) {
+		return node.do(ctx, append(slices.Clip(once), command...)...).Result()
 	}))
 }
 
@@ -223,8 +223,8 @@ func (c *Client) Plain(ctx context.Context, command ...any) *redis.Cmd {
 	if err != nil {
 		return redis.NewCmdResult(nil, err)
 	}
-	return redis.NewCmdResult(attempt(ctx, c, receipt{}, true, func(ctx context.Context, node *redis.Client) (any, error) {
-		return node.Do(ctx, command...).Result()
+	return redis.NewCmdResult(attempt(ctx, c, receipt{}, true, func(ctx context.Context, node *link) (any, error) {
+		return node.do(ctx, command...).Result()
 	}))
 }
 
@@ -279,15 +279,15 @@ func (c *Client) guarded(ctx context.Context, first, commands [][]any) ([]*redis
 			return nil, err
 		}
 	}
-	replies, err := doOnce(ctx, c, func(ctx context.Context, node *redis.Client, once []any) ([]*redis.Cmd, error) {
+	replies, err := doOnce(ctx, c, func(ctx context.Context, node *link, once []any) ([]*redis.Cmd, error) {
 		if err := c.checkMulti(ctx, node); err != nil {
 			return nil, err
 		}
-		pipe := node.TxPipeline()
+		pipe := node.client.TxPipeline()
 		if once == nil {
 			once = []any{"PING"} // its reply shows that the transaction has run, even if all others fail
 		}
-		pipe.Do(ctx, once...)
+		pipe.Do(ctx, node.noted(once)...)
 		var replies []*redis.Cmd
 		for _, command := range all {
 			replies = append(replies, pipe.Do(ctx, command...))
@@ -326,11 +326,11 @@ func errorOfExec(commands []redis.Cmder, err error) error {
 }
 
 // checkMulti fails if this user may not run MULTI: the node would do the commands one by one.
-func (c *Client) checkMulti(ctx context.Context, node *redis.Client) error {
+func (c *Client) checkMulti(ctx context.Context, node *link) error {
 	if c.nodes.mayMulti.Load() {
 		return nil
 	}
-	pipe := node.Pipeline()
+	pipe := node.client.Pipeline()
 	pipe.Do(ctx, "MULTI")
 	pipe.Do(ctx, "EXEC") // which ends the transaction even if it is refused
 	_, err := pipe.Exec(ctx)

@@ -45,7 +45,7 @@ func (e *CommandError) Error() string {
 
 func (e *CommandError) Unwrap() error { return e.Err }
 
-// notSentError marks the error of an attempt that has got no connection.
+// notSentError marks the error of an attempt whose request was not sent.
 type notSentError struct{ error }
 
 func (e notSentError) Unwrap() error { return e.error }
@@ -104,7 +104,7 @@ func outcomeOf(err error) outcome {
 		return notHere
 	case replyOf(err) != "":
 		return outcomes[firstWord(err)]
-	case errors.Is(err, redis.ErrPoolTimeout), errors.Is(err, redis.ErrPoolExhausted), errors.As(err, &notSentError{}):
+	case errors.As(err, &notSentError{}):
 		return notHere
 	}
 	return noAnswer

@@ -101,10 +101,10 @@ func (h *Held) ask(ctx context.Context, client *Client, form func() []any) (int6
 		token int64
 		sent  time.Time
 	}
-	got, err := attempt(ctx, client, receipt{}, true, func(ctx context.Context, node *redis.Client) (grant, error) {
+	got, err := attempt(ctx, client, receipt{}, true, func(ctx context.Context, node *link) (grant, error) {
 		sent := time.Now()
 		command := append([]any{"LOCK", h.name, h.owner, h.lease.Milliseconds()}, form()...)
-		token, err := node.Do(ctx, command...).Int64()
+		token, err := node.do(ctx, command...).Int64()
 		return grant{token, sent}, err
 	})
 	return got.token, got.sent, err

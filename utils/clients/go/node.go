@@ -38,22 +38,16 @@ func newNode(open context.Context, options redis.Options, answer time.Duration) 
 	return n
 }
 
-// dialerOf marks every error of a dial as that, also one of TLS.
+// dialerOf returns the caller's dialer, or one whose connections are probed early.
 func dialerOf(options redis.Options) func(context.Context, string, string) (net.Conn, error) {
 	plain := &net.Dialer{Timeout: options.DialTimeout, KeepAlive: keepAlive}
-	dial := options.Dialer
-	if dial == nil && options.TLSConfig != nil {
-		dial = (&tls.Dialer{NetDialer: plain, Config: options.TLSConfig}).DialContext
-	} else if dial == nil {
-		dial = plain.DialContext
+	switch {
+	case options.Dialer != nil:
+		return options.Dialer
+	case options.TLSConfig != nil:
+		return (&tls.Dialer{NetDialer: plain, Config: options.TLSConfig}).DialContext
 	}
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		connection, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, notSentError{err}
-		}
-		return connection, nil
-	}
+	return plain.DialContext
 }
 
 func (n *node) newPool() *redis.Client {
@@ -78,13 +72,9 @@ func ask[T any](ctx context.Context, c *Client, n *node, do request[T]) (T, erro
 	n.mutex.Unlock()
 	limited, cancel := context.WithTimeout(ctx, c.answer)
 	defer cancel()
-	reply, err := unlessCancelled(ctx, func() (T, error) {
-		reply, err := do(limited, pool)
-		if err == context.DeadlineExceeded { // only a wait for a connection returns it unwrapped
-			err = notSentError{err}
-		}
-		return reply, err
-	})
+	way := &link{client: pool}
+	reply, err := unlessCancelled(ctx, func() (T, error) { return do(limited, way) })
+	err = way.end(err)
 	if outcomeOf(err) == noAnswer && isRunning(ctx) {
 		n.replace(pool)
 	}
@@ -155,7 +145,9 @@ func askAlone[T any](caller context.Context, c *Client, n *node, do request[T]) 
 	stayOpen := context.AfterFunc(ctx, func() { _ = connection.Close() })
 	limited, cancel := context.WithTimeout(ctx, c.answer+c.wait)
 	defer cancel()
-	reply, err = do(limited, connection)
+	way := &link{client: connection}
+	reply, err = do(limited, way)
+	err = way.end(err)
 	hasAnswer := outcomeOf(err) == answered || replyOf(err) != ""
 	if stayOpen() {
 		n.giveBack(connection, hasAnswer && !isWatched)

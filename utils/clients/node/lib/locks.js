@@ -9,7 +9,7 @@ const { HoldfastError, LockLost, LockTaken, Unknown, isRefusal } = require('./er
 const { after } = require('./node');
 
 // For the UNLOCK after an acquisition that has ended in doubt.
-const GIVE_UP = { timeoutMs: 1000, answerMs: 1000, isUrgent: true };
+const GIVE_UP = { timeoutMs: 1000, answerMs: 300, isUrgent: true };
 const LONGEST_WAIT_MS = 3650 * 24 * 3600000;
 
 // A node that hangs leaves time to ask the next one.

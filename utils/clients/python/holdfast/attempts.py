@@ -1,5 +1,6 @@
 """Whether a request is sent again, and to which node. Does no I/O, so that threads and asyncio share it."""
 
+import contextlib
 import math
 import os
 import random
@@ -8,7 +9,7 @@ import secrets
 import socket
 import threading
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, Optional, Union
 
 import redis
@@ -26,7 +27,7 @@ CUT_OFF = ("TRYAGAIN", "CLUSTERDOWN", "MOVED")
 REFUSED = ("OOM", "MISCONF", "ONCEFULL", "NOPERM", "NOAUTH", "WRONGPASS")
 # What a database in memory answers to ONCE.
 IN_MEMORY = re.compile(r"(Transaction discarded because of: ERR )?this database is in memory only, and has no log for ONCE")
-# What redis-py says when it has got no connection for the request.
+# What redis-py or `connecting` says when there is no connection for the request.
 NOT_SENT = re.compile(r"connecting to|max number of clients reached|Too many connections|Connection not ready")
 NO_ANSWER = (redis.ConnectionError, redis.TimeoutError, OSError)
 
@@ -71,6 +72,19 @@ def redis_options(address: Address, answer_s: float, given: Mapping[str, Any]) -
     if redis.VERSION[0] >= 5:
         options.setdefault("protocol", 2)  # so that replies have the same form with every version
     return options | {"host": address[0], "port": address[1], "socket_connect_timeout": min(answer_s, CONNECT_S)}
+
+
+@contextlib.contextmanager
+def connecting() -> Iterator[None]:
+    """Marks errors as those of a request that wasn't sent, also if they come during a login."""
+    try:
+        yield
+    except redis.AuthenticationError:
+        raise
+    except NO_ANSWER as error:
+        if NOT_SENT.search(str(error)):
+            raise
+        raise redis.ConnectionError(f"Error connecting to the node: {error}") from error
 
 
 class Limits(NamedTuple):

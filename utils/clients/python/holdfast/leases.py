@@ -26,7 +26,7 @@ LOG = logging.getLogger("holdfast")
 LONGEST_WAIT_S = 1.0
 PAUSE_S = 0.1  # after a call that no node has answered
 # For the UNLOCK after an acquisition that has ended in doubt.
-GIVE_UP = Limits(timeout_s=1.0, answer_s=1.0, is_urgent=True)
+GIVE_UP = Limits(timeout_s=1.0, answer_s=0.3, is_urgent=True)
 
 
 def unix_ms(moment: Time) -> float:

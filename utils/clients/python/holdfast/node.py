@@ -13,7 +13,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from .attempts import CONNECT_S, NO_ANSWER, Address, Limits, redis_options
+from .attempts import CONNECT_S, NO_ANSWER, Address, Limits, connecting, redis_options
 
 LOOK_S = 0.2  # how often a wait looks whether it has to end
 
@@ -73,6 +73,17 @@ PATIENCE: contextvars.ContextVar[Patience] = contextvars.ContextVar("patience")
 
 
 @functools.cache
+def _marking(base: Any) -> Any:
+    """A class of redis-py's connections whose errors tell whether they came before the request."""
+
+    def connect(self: Any) -> None:
+        with connecting():
+            base.connect(self)
+
+    return type("Marking", (base,), {"connect": connect})
+
+
+@functools.cache
 def _patient(base: Any) -> Any:
     """A class of redis-py's connections whose time limits are those of the current attempt."""
 
@@ -106,7 +117,9 @@ class Node:
         self._lock = threading.Lock()
 
     def _pool(self, **options: Any) -> redis.Redis:
-        return redis.Redis(**self._options | {"retry": Retry(NoBackoff(), 0)} | options)
+        pool = redis.Redis(**self._options | {"retry": Retry(NoBackoff(), 0)} | options)
+        pool.connection_pool.connection_class = _marking(pool.connection_pool.connection_class)
+        return pool
 
     def _patient_pool(self) -> redis.Redis:
         own = self._pool(max_connections=2**31, single_connection_client=False)
@@ -134,12 +147,8 @@ class Node:
             if self._watch is None or self._watch.failure is not None:
                 self._watch = Watch(self._pool(), self._answer_s / 2)
             watch = self._watch
-        try:
+        with connecting():
             watch.check()
-        except redis.AuthenticationError:
-            raise
-        except NO_ANSWER as error:
-            raise redis.ConnectionError(f"Error connecting to the node before a wait: {error}") from error
         return watch
 
     def close(self) -> None:

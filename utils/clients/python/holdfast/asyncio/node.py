@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import math
 import time
 from collections.abc import Awaitable, Callable, Mapping
@@ -12,9 +13,20 @@ from redis.asyncio import Redis
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from ..attempts import CONNECT_S, NO_ANSWER, Address, Limits, redis_options
+from ..attempts import CONNECT_S, NO_ANSWER, Address, Limits, connecting, redis_options
 
 Request = Callable[[Redis], Awaitable[Any]]
+
+
+@functools.cache
+def _marking(base: Any) -> Any:
+    """A class of redis-py's connections whose errors tell whether they came before the request."""
+
+    async def connect(self: Any) -> None:
+        with connecting():
+            await base.connect(self)
+
+    return type("Marking", (base,), {"connect": connect})
 
 
 async def _close(connection: Redis) -> None:
@@ -73,7 +85,9 @@ class Node:
 
     def _connection(self) -> Redis:
         """It connects at its first command."""
-        return Redis(**self._options | {"socket_timeout": None, "retry": Retry(NoBackoff(), 0)})
+        connection = Redis(**self._options | {"socket_timeout": None, "retry": Retry(NoBackoff(), 0)})
+        connection.connection_pool.connection_class = _marking(connection.connection_pool.connection_class)
+        return connection
 
     async def ask(self, request: Request, limits: Limits) -> Any:
         """Makes one attempt."""
@@ -123,12 +137,8 @@ class Node:
         if self._watch is None or self._watch.failure is not None:
             self._watch = Watch(self._connection(), self._answer_s)
         watch = self._watch
-        try:
+        with connecting():
             await watch.check()
-        except redis.AuthenticationError:
-            raise
-        except NO_ANSWER as error:
-            raise redis.ConnectionError(f"Error connecting to the node before a wait: {error}") from error
         return watch
 
     async def _close_idle(self) -> None:

@@ -14,6 +14,8 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 import redis.clients.jedis.Connection;
 import redis.clients.jedis.DefaultJedisClientConfig;
+import redis.clients.jedis.DefaultRedisCredentials;
+import redis.clients.jedis.DefaultRedisCredentialsProvider;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.JedisClientConfig;
 import redis.clients.jedis.RedisProtocol;
@@ -79,8 +81,10 @@ public final class Client implements AutoCloseable {
     configure.accept(builder.timeoutMillis(CONNECT_MS).protocol(RedisProtocol.RESP2));
     JedisClientConfig given = builder.build();
     // Without a password Jedis doesn't log in. A user with nopass takes an empty one.
-    boolean lacksPassword = given.getUser() != null && given.getPassword() == null;
-    JedisClientConfig config = lacksPassword ? builder.password("").build() : given;
+    boolean isFixed = given.getCredentialsProvider() instanceof DefaultRedisCredentialsProvider;
+    boolean lacksPassword = isFixed && given.getUser() != null && given.getPassword() == null;
+    JedisClientConfig config =
+        lacksPassword ? builder.credentials(new DefaultRedisCredentials(given.getUser(), "")).build() : given;
     List<HostAndPort> all =
         Arrays.stream(addresses.split("[\\s,]+")).filter(one -> !one.isEmpty()).map(Client::address).toList();
     if (all.isEmpty()) {
