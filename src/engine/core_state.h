@@ -219,7 +219,7 @@ class CoreState : public PartitionHost {
   void SendTxnMessage(uint32_t partition, TxnMessage message,
                       absl::AnyInvocable<void(PeerReply)> done) final;
   void HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
-                absl::AnyInvocable<void(bool has_room)> done) final;
+                absl::AnyInvocable<void(Arrival)> done) final;
   void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;
   void RunSoon(absl::AnyInvocable<void()> task) final { Post(number_, std::move(task)); }
   void ContinueSoon(Partition* partition) final;

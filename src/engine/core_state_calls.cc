@@ -187,7 +187,7 @@ void CoreState::RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(P
 }
 
 void CoreState::HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
-                         absl::AnyInvocable<void(bool has_room)> done) {
+                         absl::AnyInvocable<void(Arrival)> done) {
   own().forwarding().HandOver(partition, to, bytes, std::move(done));
 }
 

@@ -191,7 +191,7 @@ class PartitionHost {
   // Takes the bytes to ArrivedKeys::Receive of the partition at that node. `done` is called later,
   // on this loop, with its result, if that node answers and isn't stopping.
   virtual void HandOver(uint32_t /*partition*/, raft::NodeId /*to*/, std::string_view /*bytes*/,
-                        absl::AnyInvocable<void(bool has_room)> /*done*/) {}
+                        absl::AnyInvocable<void(Arrival)> /*done*/) {}
   virtual ParcelSizes parcel_sizes() const { return {}; }
   // Tells the partitions that have keys of a session that it has ended here. The deletion may yet
   // be lost.

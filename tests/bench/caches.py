@@ -128,17 +128,17 @@ def rolling_restart(options: argparse.Namespace) -> None:
         counts = [count_keys(nodes[0], keys)]
         for stopped in nodes:
             lead_all(stopped, 2)
-            counts.append(count_keys(nodes[0], keys))
             words = [harness.ROOT / "build/release/load", "--port", others(nodes, stopped)[0].port, "--clients", 10]
             words += ["--bytes", 1000, "--seconds", 1 if options.smoke else 15]
             with subprocess.Popen([str(word) for word in words], stdout=subprocess.PIPE, text=True) as writers:
                 began = time.monotonic()
                 stopped.terminate()
                 print(f"stopped after {time.monotonic() - began:.1f} s; {writers.communicate()[0].strip()}", flush=True)
-            stopped.start()
-            counts.append(count_keys(nodes[0], keys))
+            counts.append(count_keys(others(nodes, stopped)[0], keys))
+            stopped.start()  # the next stop follows at once, while the links to this node are still being made
+        counts.append(count_keys(nodes[0], keys))
         print(f"{counts[-1]} of {keys} keys of 1 KB are left")
         if min(counts) < keys:
-            print(f"after the fill, and after each transfer and stop: {counts}", *(each.log_text() for each in nodes), sep="\n")
+            print(f"after the fill, after each stop, and at the end: {counts}", *(each.log_text() for each in nodes), sep="\n")
     finally:
         harness.discard_servers()

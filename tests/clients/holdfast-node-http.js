@@ -24,11 +24,14 @@ async function following(token) {
   const stop = new AbortController();
   const updates = new HttpHistory(url, PREFIX, { token, pageSize: 2 }).follow(null, { previous: true, signal: stop.signal });
   equal(told(await next(updates)), [true, { [a]: '1', [b]: 'two\n\nlines', [c]: 'OK' }]);
+  await new Promise((resolve) => setTimeout(resolve, 2));
+  const since = new Date();
   const large = 'ü'.repeat(500000);
   await client.transaction([['SET', a, large], ['DEL', b]]);
   const update = await next(updates);
   equal(told(update), [false, { [a]: large, [b]: null }]);
   equal([update.revision, update.entries[0].previous.value], [2, '1']);
+  equal((await next(new HttpHistory(url, PREFIX, { token }).follow(null, { since }))).revision, 2);
   const waiting = next(updates);
   await restart();
   await client.call('SET', c, 3);

@@ -54,6 +54,9 @@ async function requests(client) {
   await fails(client.transaction([['INCR', 'n'], ['INCR', 'bytes']]), /^ERR value is not an integer/);
   equal([await client.plain('EXISTS', 'never'), await client.plain('GET', 'n')], [0, '5']);
   await fails(client.call('SET', 'never', undefined), /^SET: undefined is neither/);
+  await fails(client.call('SET', 'never', 1, { EX: 60 }), /^call has no option 'EX'/);
+  await fails(client.call('RPUSH', 'never', 'a', new Date()), /is neither a text/);
+  equal([await client.call('SET', 'array', new Uint8Array([65, 66]).subarray(1)), await client.plain('GET', 'array')], ['OK', 'B']);
   await fails(client.plain('MULTI'), /^MULTI needs a connection of your own$/);
 }
 

@@ -7,10 +7,13 @@ import re
 import subprocess
 import time
 
-from harness import ROOT, Server, clean_environment, equal, main, test
+from harness import ROOT, Server, clean_environment, equal, main, test, wait_for
 
-# Revisions and fencing tokens are other numbers each time; a time may have gone on a little.
+JOBS = ROOT / "docs/jobs.md"  # its program doesn't end
+
+# Revisions, fencing tokens and jobs' tickets are other numbers each time; a time may have gone on a little.
 LEAST_REVISION = 10**12
+LATEST_TICKET = 10**13  # a Unix time in milliseconds
 LEAST_TIME_MS = 1000
 TELL_TIME_LEFT = ("LOCKINFO", "SESSION INFO")
 
@@ -67,25 +70,41 @@ def consoles():
                 fits = len(shown) == len(answered) and all(same(a, b, revisions, passed_ms) for a, b in zip(shown, answered))
                 assert fits, f"{page.name}: {command}\nshown: {shown}\nanswered: {answered}"
                 sessions += 1
-        equal(list(revisions.values()), sorted(revisions.values()), f"{page.name}: revisions rise")
+        rising = [number for number in revisions.values() if number > LATEST_TICKET]
+        equal(rising, sorted(rising), f"{page.name}: revisions rise")
     assert sessions > 30, sessions
 
 
-def run_python(page, text: str, server: Server) -> None:
-    code = CONNECT.format(port=server.port) + text
+def in_python(text: str, server: Server) -> dict:
     library = {"PYTHONPATH": str(ROOT / "utils/clients/python"), "HOLDFAST_NODES": f"127.0.0.1:{server.port}"}
-    result = subprocess.run(["/usr/bin/python3", "-c", code], env=clean_environment() | library, capture_output=True,
-                            text=True, timeout=60)
+    return {"args": ["/usr/bin/python3", "-c", CONNECT.format(port=server.port) + text], "env": clean_environment() | library}
+
+
+def run_python(page, text: str, server: Server) -> None:
+    result = subprocess.run(**in_python(text, server), capture_output=True, text=True, timeout=60)
     equal(result.returncode, 0, f"{page.name}: {text}\n{result.stderr}")
 
 
 @test
 def python_examples():
     server = Server()
-    examples = [(page, text) for page in pages() for text in blocks(page, "python")]
+    examples = [(page, text) for page in pages() for text in blocks(page, "python") if page != JOBS]
     for page, text in examples:
         run_python(page, text, server)
     assert examples
+
+
+@test
+def the_worker_of_fifteen_lines():
+    server = Server()
+    (program,) = blocks(JOBS, "python")
+    equal(len(program.splitlines()), 15)
+    with server.client() as c, subprocess.Popen(**in_python(program, server)) as worker:
+        try:
+            wait_for("both jobs are done", lambda: c("GET", "invoices:written") == b"2")
+            equal([c("GET", "invoice:order:18"), c("EXISTS", "invoices:due"), worker.poll()], [b"Invoice for order:18", 0, None])
+        finally:
+            worker.kill()
 
 
 if __name__ == "__main__":

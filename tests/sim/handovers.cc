@@ -111,6 +111,26 @@ std::optional<std::string> ParcelFaults::Distort(std::string_view bytes) {
   return engine::EncodeParcel(*parcel, /*is_whole=*/true);
 }
 
+std::vector<ParcelFaults::Sending> ParcelFaults::Carry(std::string_view bytes, Done done) {
+  // Lost parcels are to reach the receiver's own rule, which a new copy would make up for.
+  if (loses_some_ || mutant_ == Mutant::kParcelGapUntold) {
+    done = [told = std::move(done)](engine::Arrival) mutable { told(engine::Arrival::kTaken); };
+  }
+  // The probe stands in for one that is lost.
+  Sending own{Distort(bytes).value_or(""), std::move(done)};
+  std::vector<Sending> sent;
+  if (until_swap_ > 0 && --until_swap_ == 0) {
+    overtaken_ = std::move(own);
+    return sent;
+  }
+  if (overtaken_.has_value()) {
+    std::swap(own.bytes, overtaken_->bytes);
+    sent.push_back(*std::exchange(overtaken_, std::nullopt));
+  }
+  sent.push_back(std::move(own));
+  return sent;
+}
+
 void ParcelFaults::DropRepeatedKeys(engine::Parcel* parcel) {
   if (parcel->keys.empty()) return;
   std::string keys;
@@ -124,10 +144,10 @@ void ParcelFaults::DropRepeatedKeys(engine::Parcel* parcel) {
 }
 
 void Node::HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
-                    absl::AnyInvocable<void(bool)> done) {
-  const std::optional<std::string> arriving = parcel_faults_.Distort(bytes);
-  // The probe stands in for one that is lost.
-  forwarding(0).HandOver(partition, to, arriving.value_or(""), std::move(done));
+                    ParcelFaults::Done done) {
+  for (ParcelFaults::Sending& one : parcel_faults_.Carry(bytes, std::move(done))) {
+    forwarding(0).HandOver(partition, to, one.bytes, std::move(one.done));
+  }
 }
 
 // ---- The world
@@ -169,7 +189,9 @@ void World::CheckHandover() {
                       : rng_.Chance(1, 3)                  ? Fault::kNone
                                                            : static_cast<Fault>(1 + rng_.Below(4));
   const uint64_t fault_us = rng_.Below(10 * weather_.latency_us + 1000);
+  const bool swaps = fault == Fault::kNone && fault_us % 2 == 0;
   leader->Later(0, [=](Node* node) {
+    if (swaps) node->parcel_faults().SwapTwo();
     node->SetParcelSizes({.usual = 200, .most = fault == Fault::kSmallLastParcel ? 600u : 60'000u});
     if (fault == Fault::kLostParcels) node->parcel_faults().LoseSome();
     const auto most_ms = static_cast<int64_t>(fault == Fault::kNoTime ? 1 + fault_us / 1000 : 5000);
@@ -191,7 +213,8 @@ void World::CheckHandover() {
   const bool has_moved =
       Leader(partition)->id() == target && At(target).node()->group(partition).term() == term + 1;
   if (fault != Fault::kNone || !has_moved || cache_->had_error()) return;
-  if (cache_->keys_lost() > 0) return report_.Violation("an undisturbed handover has lost keys");
+  if (cache_->keys_lost() > 0)
+    return report_.Violation("a handover has lost keys, although all parcels have come");
   ++report_[Count::kHandoversWhole];
 }
 

@@ -3,6 +3,8 @@
 // nothing was disturbed, none is missing.
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -66,18 +68,30 @@ class CacheClients {
 // What becomes of the parcels that a node sends. The server's code has no switch for mutants.
 class ParcelFaults {
  public:
+  using Done = absl::AnyInvocable<void(engine::Arrival)>;
+  struct Sending {
+    std::string bytes;
+    Done done;
+  };
+
   ParcelFaults(Mutant mutant, uint64_t seed) : mutant_(mutant), rng_(seed) {}
 
   // From now on some are lost, although their sender gets an answer.
   void LoseSome() { loses_some_ = true; }
-  // Nullopt: it is lost.
-  std::optional<std::string> Distort(std::string_view bytes);
+  // One overtakes the one before it, and their answers come in the order of sending.
+  void SwapTwo() { until_swap_ = 3; }
+  // What is sent in the place of this parcel.
+  std::vector<Sending> Carry(std::string_view bytes, Done done);
 
  private:
+  // Nullopt: it is lost.
+  std::optional<std::string> Distort(std::string_view bytes);
   void DropRepeatedKeys(engine::Parcel* parcel);
 
   const Mutant mutant_;
   Rng rng_;
+  int until_swap_ = 0;  // parcels; 0: none is swapped
+  std::optional<Sending> overtaken_;
   bool loses_some_ = false;
   // Of the present copy.
   uint64_t lost_ = 0;

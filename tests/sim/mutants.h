@@ -113,6 +113,7 @@ enum class Mutant : uint8_t {
   // ---- Keys in memory at a planned change of leader.
   kChangeNotNoted,    // a key that changes behind the cursor isn't sent again
   kParcelGapAdopted,  // the next leader takes a copy of which a parcel is missing
+  kParcelGapUntold,   // it doesn't tell the leader of that
 
   // ---- Elections after a closed link.
   kPromiseDropped,   // a follower forgets its promise when the leader seems gone
@@ -184,7 +185,8 @@ inline bool IsOfSendersReads(Mutant mutant) {
   return mutant == Mutant::kTermPublishedLate || mutant == Mutant::kMinorityConfirms;
 }
 inline bool IsOfHandovers(Mutant mutant) {
-  return mutant == Mutant::kChangeNotNoted || mutant == Mutant::kParcelGapAdopted;
+  return mutant == Mutant::kChangeNotNoted || mutant == Mutant::kParcelGapAdopted ||
+         mutant == Mutant::kParcelGapUntold;
 }
 inline bool IsOfClosedLinks(Mutant mutant) {
   return mutant >= Mutant::kPromiseDropped && mutant <= Mutant::kTimeoutDeducted;

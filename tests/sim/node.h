@@ -295,7 +295,7 @@ class Node final : public engine::PartitionHost {
   void SendTxnMessage(uint32_t to, engine::TxnMessage message,
                       engine::Forwarding::Done done) override;
   void HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
-                absl::AnyInvocable<void(bool)> done) override;
+                ParcelFaults::Done done) override;
   engine::ParcelSizes parcel_sizes() const override { return parcel_sizes_; }
   void TellWaiting() override { tells_waiting_ = true; }
   bool AllRead(uint16_t version) const override {

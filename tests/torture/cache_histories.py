@@ -1,5 +1,7 @@
 """Histories that cache_rules.py has to reject or to accept."""
 
+ELECTIONS = [100]
+
 WRONG = {  # by what they are rejected for
     "an old value": {
         "behind a SET": "k a 1 2 ok set x; k a 3 4 ok set y; k b 5 6 ok get x",
@@ -12,6 +14,10 @@ WRONG = {  # by what they are rejected for
         "behind a write in doubt that a slow read saw": "k a 1 2 ok set x; k b 1 6 ok get y; k a 5 - doubt set y; k c 7 8 ok get x",
         "of two writes at once": "k a 1 4 ok set x; k b 2 3 ok set y; k c 5 6 ok get x; k c 7 8 ok get y",
         "behind one that isn't the first": "k a 1 2 ok del; k a 3 4 ok set x; k a 5 6 ok del; k b 7 8 ok get x",
+        "that was repeated without an election": "k a 1 9 ok set x; k b 2 3 ok get x; k b 4 5 ok del; k b 7 8 ok get x",
+        "that was answered before an election": "k a 91 92 ok set x; k b 93 94 ok del; k b 101 102 ok get x",
+        "that was repeated twice": "k a 91 109 ok set x; k b 101 102 ok get x; k b 103 104 ok del; k b 105 106 ok get x",
+        "of a transaction that was repeated": "k a 91 109 ok set x s; k b 92 93 ok get x; k b 94 95 ok del; k b 101 102 ok get x",
         "beside a slow read": "k a 1 3 ok set x; k c 2 4 ok get ~; k a 5 6 ok del; k b 7 8 ok get x",
     },
     "nobody wrote it": {
@@ -48,5 +54,6 @@ RIGHT = {  # each together with NOT_VOID
     "another key is deleted": "k a 1 2 ok set x; l a 3 4 ok del; k b 5 6 ok get x",
     "the part in memory is lost alone": "k a 1 2 ok set x s; k b 3 4 ok get ~; s n 8 9 ok members x",
     "transactions in doubt": "k a 1 - doubt set x s t; k b 1 - doubt set y s t; s n 8 9 ok members x; t n 8 9 ok members x",
+    "a write is repeated after an election": "k a 91 109 ok set x; k b 92 93 ok get x; k b 94 95 ok set y; k b 101 102 ok get x",
     "a transaction that failed": "k a 1 2 failed set x s; s n 8 9 ok members",
 }

@@ -11,6 +11,8 @@ A key may be lost at any time, so to find nothing is never wrong. But:
 
   - A value that is read was written to that key, by a request that had begun and has not failed.
   - Nothing comes back: a key has each value for one stretch of time, in which it has no other and isn't gone.
+    Only a write that has no part on disk, and is under way at an election, may be repeated at the new leader. Its
+    value has one stretch before that election, and one after it.
   - A transaction is on disk as a whole if it was acknowledged or its value was read, not at all if it has failed,
     and else one or the other.
 """
@@ -21,6 +23,7 @@ from typing import NamedTuple
 
 NOTHING = "~"
 LEAST_FOUND = 0.1  # of the reads; a server that keeps nothing breaks no rule
+LONGEST_REQUEST_NS = 10 * 10**9  # after which no node repeats a request in doubt
 
 
 class Operation(NamedTuple):
@@ -72,11 +75,20 @@ def check_disk(write: Operation, was_read: bool, disks: dict[str, dict[str, set[
     return []
 
 
-def check(lines: list[str]) -> tuple[list[str], str]:
-    """What is wrong, and a summary."""
+def runs_seen(write: Operation, seen: Operation, elections: list[int]) -> int | None:
+    """How often the write may have been repeated before an operation saw its value. None: that operation spans an election."""
+    end = write.start + LONGEST_REQUEST_NS if write.outcome == "doubt" else write.end
+    during = [] if write.words[1:] else [at for at in elections if write.start < at < end]
+    if seen is write:
+        return len(during)
+    return None if any(seen.start < at <= seen.end for at in during) else sum(at <= seen.start for at in during)
+
+
+def check(lines: list[str], elections: list[int]) -> tuple[list[str], str]:
+    """What is wrong, and a summary. `elections`: when a node began to lead a partition."""
     operations = [parse(line) for line in lines]
     writes = {(o.key, o.words[0]): o for o in operations if o.kind == "set"}
-    states = defaultdict(lambda: defaultdict(list))  # by key and value. Each time that a key is gone is one of its own.
+    states = defaultdict(lambda: defaultdict(list))  # by key, and by value and run. Each time that a key is gone is one of its own.
     disks = defaultdict(dict)
     faults, read = [], []
     for number, each in enumerate(o for o in operations if o.outcome == "ok"):
@@ -84,14 +96,16 @@ def check(lines: list[str]) -> tuple[list[str], str]:
             disks[each.who][each.key] = set(each.words)
             continue
         value = number if each.kind == "del" or each.words == [NOTHING] else each.words[0]
+        write = writes.get((each.key, value))
+        run = 0 if write is None else runs_seen(write, each, elections)
         if each.kind == "get" and value != number:
-            write = writes.get((each.key, value))
             if write is None or write.outcome == "failed" or each.end < write.start:
                 faults.append(f"{each.key}: nobody wrote it: {each}")
                 continue
             read.append((each.key, value))
-            states[each.key][value].append(write)  # also one in doubt has happened, and not before its start
-        states[each.key][value].append(each)
+        if run is not None:
+            # Also a write in doubt has happened, and not before its start.
+            states[each.key][value, run] += [each] if write in (None, each) else [write, each]
     for key, by_value in states.items():
         faults += check_order(key, list(by_value.values()))
     transactions = {which: write for which, write in writes.items() if write.words[1:]}

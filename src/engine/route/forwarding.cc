@@ -358,14 +358,16 @@ void Forwarding::RunMultiPartition(PeerRequest request, Done done) {
 }
 
 void Forwarding::HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
-                          absl::AnyInvocable<void(bool has_room)> done) {
+                          absl::AnyInvocable<void(Arrival)> done) {
   PeerRequest request;
   request.partition = partition;
   request.type = PeerRequestType::kHandover;
   request.commands.push_back({nullptr, 0, OwnedArgs({&bytes, 1})});
   auto end = [done = std::move(done)](const Verdict& ending) mutable {
     if (!ending.reply.has_value() || ending.reply->error == kTryAgain) return;
-    done(/*has_room=*/ending.reply->error != kOutOfMemory);
+    const std::string_view error = ending.reply->error;
+    if (error == kParcelMissing) return done(Arrival::kAfterGap);
+    done(error == kOutOfMemory ? Arrival::kNoRoom : Arrival::kTaken);
   };
   const Config& config = host_->FindPartition(partition)->host()->config();
   delegations_.SendTo(to, {.request = &request, .done = std::move(end)},

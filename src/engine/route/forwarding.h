@@ -121,7 +121,7 @@ class Forwarding final : public RouterHost {
   void SendTxnMessage(uint32_t partition, TxnMessage message, Done done);
   void RunMultiPartition(PeerRequest request, Done done);
   void HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
-                absl::AnyInvocable<void(bool has_room)> done);
+                absl::AnyInvocable<void(Arrival)> done);
   // A coordinator on this core, not yet started; see Coordinator::Task.
   std::shared_ptr<Coordinator> NewCoordinator(std::vector<Coordinator::Member> members,
                                               absl::AnyInvocable<void()> ended);

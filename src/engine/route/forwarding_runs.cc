@@ -131,8 +131,10 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
     if (partition->arrived_keys().is_closed()) {
       return ReplyToPeer(origin.place, PeerReply::Error(kTryAgain));
     }
-    const bool has_room = partition->arrived_keys().Receive(request.commands[0].args.args()[0]);
-    return ReplyToPeer(origin.place, has_room ? PeerReply() : PeerReply::Error(kOutOfMemory));
+    const Arrival arrival = partition->arrived_keys().Receive(request.commands[0].args.args()[0]);
+    if (arrival == Arrival::kTaken) return ReplyToPeer(origin.place, PeerReply());
+    const std::string_view error = arrival == Arrival::kNoRoom ? kOutOfMemory : kParcelMissing;
+    return ReplyToPeer(origin.place, PeerReply::Error(error));
   }
   // Not charged to this node: the other one bounds what it has under way here.
   const auto to_run_again = [&]() -> HeldRequest {

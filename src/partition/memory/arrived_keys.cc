@@ -11,28 +11,26 @@
 
 namespace holdfast::engine {
 
-bool ArrivedKeys::Receive(std::string_view bytes) {
+Arrival ArrivedKeys::Receive(std::string_view bytes) {
   const bool is_probe = bytes.empty();
   const bool is_late = partition_->leadership().leads();
-  if (is_probe || is_late) return true;
+  if (is_probe || is_late) return Arrival::kTaken;
   std::optional<Parcel> parcel = DecodeParcel(bytes);
   if (!parcel.has_value()) {
     LogDropped("their message is malformed");
-    return true;
+    return Arrival::kTaken;
   }
   received_ms_ = host_->clock().MonotonicMs();
   if (!parcel->is_last()) return PutAside(*parcel);
   last_ = std::move(parcel);
-  return true;
+  return Arrival::kTaken;
 }
 
-bool ArrivedKeys::PutAside(const Parcel& parcel) {
+Arrival ArrivedKeys::PutAside(const Parcel& parcel) {
   // It has come late, by an earlier link.
-  if (aside_ != nullptr && parcel.place < next_) return true;
+  if (aside_ != nullptr && parcel.place < next_) return Arrival::kTaken;
   if (parcel.place != next_) DropAside();
-  if (aside_ == nullptr && parcel.place.number > 0) {
-    LogDropped("a parcel is missing, and only those after it are kept");
-  }
+  const bool is_after_gap = aside_ == nullptr && parcel.place.number > 0;
   if (aside_ == nullptr) aside_ = partition_->NewKeyspace();
   next_ = parcel.place.Next();
   bool has_room = true;
@@ -46,7 +44,8 @@ bool ArrivedKeys::PutAside(const Parcel& parcel) {
     LogDropped(status.message());
     DropAside();
   }
-  return has_room;
+  if (is_after_gap) return Arrival::kAfterGap;
+  return has_room ? Arrival::kTaken : Arrival::kNoRoom;
 }
 
 // This node's log may lag, so its own map doesn't tell which databases the leader has.

@@ -28,8 +28,8 @@ class ArrivedKeys {
  public:
   ArrivedKeys(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
 
-  // Takes an encoded parcel. False: memory is full, so that keys were left out.
-  [[nodiscard]] bool Receive(std::string_view bytes);
+  // Takes an encoded parcel.
+  [[nodiscard]] Arrival Receive(std::string_view bytes);
   // Called when the partition begins to lead.
   void Adopt();
   // Frees what has come in vain.
@@ -46,7 +46,7 @@ class ArrivedKeys {
   uint64_t MemoryBytes() const { return aside_ == nullptr ? 0 : aside_->MemoryBytes(); }
 
  private:
-  bool PutAside(const Parcel& parcel);
+  Arrival PutAside(const Parcel& parcel);
   // The database of aside_ with this physical number; null when it can have no further one.
   data::Database* DatabaseAside(uint32_t physical);
   bool MakeRoom(bool may_evict);

@@ -103,13 +103,15 @@ void Handover::Continue() {
 void Handover::SendNext() {
   if (copy_->in_flight() == 0) copy_->heard_ms = host_->clock().MonotonicMs();
   const uint64_t number = copy_->next.number;
-  const auto on_answer = [this, number, weak = std::weak_ptr(copy_)](bool has_room) {
+  const auto on_answer = [this, number, weak = std::weak_ptr(copy_)](Arrival arrival) {
     const std::shared_ptr<Copy> copy = weak.lock();
     if (copy == nullptr) return;
-    copy->has_gap |= number != copy->answered;
+    copy->has_gap |= number != copy->answered || arrival == Arrival::kAfterGap;
     copy->answered = std::max(copy->answered, number + 1);
-    copy->is_target_full |= !has_room;
-    if (!has_room) copy->copier.EndWalk();
+    if (arrival == Arrival::kNoRoom) {
+      copy->is_target_full = true;
+      copy->copier.EndWalk();
+    }
     copy->heard_ms = host_->clock().MonotonicMs();
     host_->NeedsTurnEnd(partition_);
   };
@@ -179,7 +181,7 @@ void Handover::SendLast(raft::NodeId to) {
   Parcel last = copy_->copier.PackLast(partition_->participant().unlogged());
   last.index = partition_->replica()->last_index();
   CHECK(last.is_last());
-  if (copy_->copier.has_left_out()) {
+  if (copy_->copier.has_left_out() || copy_->has_gap) {
     LogWarning("{}: leadership moves without some keys in memory: {}", partition_->Name(),
                WhyLeftOut());
   }
@@ -192,6 +194,7 @@ void Handover::SendLast(raft::NodeId to) {
 }
 
 std::string_view Handover::WhyLeftOut() const {
+  if (copy_->has_gap) return "a parcel was lost, and there is no time to begin anew";
   if (copy_->is_target_full) return "the next leader has reached its maxmemory";
   if (!host_->AllRead(kProtocolWithParcels)) return "nodes of release 0.4.0 take 8 MB at most";
   if (host_->clock().MonotonicMs() >= copy_->terms.until_ms) {
@@ -203,7 +206,7 @@ std::string_view Handover::WhyLeftOut() const {
 void Handover::Ask(std::string_view bytes, std::shared_ptr<char>* awaited) {
   *awaited = std::make_shared<char>();
   host_->HandOver(partition_->id(), sent_to_, bytes,
-                  [this, awaited, lives = std::weak_ptr(*awaited)](bool /*has_room*/) {
+                  [this, awaited, lives = std::weak_ptr(*awaited)](Arrival) {
                     if (lives.expired()) return;
                     *awaited = nullptr;
                     host_->NeedsTurnEnd(partition_);

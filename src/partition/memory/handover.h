@@ -82,7 +82,7 @@ class Handover {
     Parcel::Place next;     // of the next parcel
     int64_t heard_ms;       // of the last answer, or since when one is awaited
     uint64_t answered = 0;  // parcels
-    bool has_gap = false;   // one of them was lost
+    bool has_gap = false;   // one of them was lost or overtaken
     bool is_target_full = false;
     bool is_transferring = false;
 

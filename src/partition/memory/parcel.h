@@ -52,6 +52,17 @@ struct Parcel {
   bool is_last() const { return index != 0; }
 };
 
+// What the receiver answers to a parcel.
+enum class Arrival : uint8_t {
+  kTaken,
+  kNoRoom,  // its memory is full, so that keys were left out
+  // It doesn't have all parcels before this one. The order of the answers can't tell that: when the
+  // sender changes links, two parcels may overtake each other, and their answers again.
+  kAfterGap,
+};
+// How kAfterGap is sent.
+inline constexpr std::string_view kParcelMissing = "ERR an earlier parcel is missing";
+
 // `is_whole`: with the fields that release 0.4.0 can't read.
 std::string EncodeParcel(const Parcel& parcel, bool is_whole);
 // Nullopt: the bytes are malformed.

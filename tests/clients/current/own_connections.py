@@ -7,6 +7,7 @@ from scenarios import Proxy, blocked, scenario, scenario_of, stays
 
 from encrypted import TlsServer, certificates
 from harness import Server, equal, main, wait_for
+from nodes import paused
 
 
 @scenario
@@ -23,6 +24,31 @@ def dead_connections_cost_no_lock_and_one_attempt(start):
         equal(program("crowd 8 2 INCR n"), "33")
         proxy.silence()
         equal(program("call INCR n"), "34")
+
+
+@scenario
+def nor_do_those_with_tls(start):
+    server = TlsServer(certificates(), tls_auth_clients="no")
+    with Proxy(server, server.tls_port) as proxy, server.client() as c:
+        program = start([proxy.port], tls="yes", ca=server.folder / "ca.crt")
+        proxy.delay_s = 0.05
+        equal(program("crowd 8 2 INCR n"), "16")
+        program("lock l 6000 0")
+        wait_for("it is renewed", lambda: c.info("commandstats")["cmdstat_lock"].startswith("calls=2,"))
+        time.sleep(0.2)  # for the reply
+        proxy.silence()
+        stays("it is held", lambda: program("lost") == "false", 6.5)
+        equal([program("held INCR n"), program("cancel 500 wait 600000 BLPOP jobs 600")], ["17", "cancelled"])
+
+
+@scenario_of("go", "node", "asyncio")
+def calls_that_are_cancelled_early_leave_a_node_that_hangs(start):
+    hanging, other = Server(), Server()
+    program = start([hanging.port, other.port], answer_ms=1000)
+    if program("plain CONFIG GET port").count(str(other.port)):
+        hanging, other = other, hanging
+    with paused(hanging):
+        wait_for("one is answered", lambda: program("cancel 400 call INCR n") != "cancelled")
 
 
 @scenario

@@ -58,6 +58,31 @@ def a_lease_is_renewed_until_another_worker_has_the_job(start):
 
 
 @scenario
+def a_job_is_kept_and_its_end_stays_in_doubt_when_replies_are_lost(start):
+    for server in (Server(), Server(memory_databases="0")):
+        with Proxy(server) as proxy, server.client() as c:
+            program = start([proxy.port], 300)
+            equal([program("add q job 0"), program("take q 3000 0")], ["true", "job"])
+            ticket = c("ZSCORE", "q", "job")
+            proxy.marker, proxy.faults = b"+OK\r\n$13\r\n", [None] * 1000
+            wait_for("it is renewed", lambda c=c, ticket=ticket: c("ZSCORE", "q", "job") != ticket)
+            time.sleep(0.5)  # the renewal ends in doubt
+            proxy.faults = []
+            assert "CHANGED k" in program("done IFREV,k,7 INCR,n") or program.output[-1] == "Changed\n"
+            stays("it is still this worker's", lambda program=program: program("job-lost") == "false", 1.5)
+            proxy.marker, proxy.faults = b":77\r\n", [None] * 1000
+            assert program("done INCRBY,n,77").startswith("Unknown")
+            equal([program("done INCRBY,n,77"), c("GET", "n"), c("EXISTS", "q")], ["Unknown", b"77", 0])
+
+
+@scenario
+def a_closed_client_renews_no_job(start):
+    server = Server()
+    first, second = start([server.port]), start([server.port])
+    equal([first("add q job 0"), first("take q 600 0"), first("close"), second("take q 600 20000")], ["true", "job", "closed", "job"])
+
+
+@scenario
 def a_worker_retries_what_fails_and_outlasts_its_node(start):
     server = Server()
     equal(start([ports.take()], 300)("work q 60000"), "NotDone", "a wrong address")

@@ -31,7 +31,7 @@ DRIVERS = {
 
 
 def program_of(library: str, ports: list[int], timeout_ms=30_000, answer_ms=2000, **options) -> Program:
-    """The options are username, password, db, pool and tls."""
+    """The options are username, password, db, pool, tls, and ca: the file of the certificate that is trusted."""
     named = options | {"timeout_ms": timeout_ms, "answer_ms": answer_ms}
     environment = {f"OWN_{name.upper()}": str(value) for name, value in named.items()}
     return Program(DRIVERS[library](), HOLDFAST_NODES=layouts.addresses(ports), **environment)
@@ -77,9 +77,9 @@ class Proxy(socketserver.ThreadingTCPServer):
     daemon_threads = True
     request_queue_size = 128
 
-    def __init__(self, server: Server):
+    def __init__(self, server: Server, port=None):
         super().__init__(("127.0.0.1", 0), None)
-        self.to, self.port = server.port, self.server_address[1]
+        self.to, self.port = port or server.port, self.server_address[1]
         self.marker, self.faults, self.delay_s, self.silencer = b"", [], 0, None
         self.requests: list[bytearray] = []  # of each connection
         self._silent = 0

@@ -72,9 +72,9 @@ func attempt[T any](ctx context.Context, c *Client, once receipt, repeats bool, 
 		if !inDoubtSince.IsZero() && once.isForgotten(inDoubtSince, c.answer) {
 			return reply, &UnknownError{Err: last}
 		}
-		at, began := c.nodes.at.Load(), time.Now()
+		node, began := c.nodes.all[c.nodes.at.Load()], time.Now()
 		var got T
-		got, last = ask(ctx, c, c.nodes.all[at], do)
+		got, last = ask(ctx, c, node, do)
 		result := outcomeOf(last)
 		if result == answered || (result == refused && inDoubtSince.IsZero()) {
 			return got, last
@@ -82,8 +82,8 @@ func attempt[T any](ctx context.Context, c *Client, once receipt, repeats bool, 
 		if (result == inDoubt || result == noAnswer) && inDoubtSince.IsZero() {
 			inDoubtSince = began
 		}
-		if (result == notHere || result == noAnswer) && ctx.Err() == nil {
-			c.nodes.at.CompareAndSwap(at, (at+1)%int32(len(c.nodes.all)))
+		if (result == notHere || result == noAnswer) && isRunning(ctx) {
+			c.nodes.leave(node)
 		}
 		if (!inDoubtSince.IsZero() && !repeats) || time.Until(deadline) < pause {
 			break

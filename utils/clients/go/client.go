@@ -70,6 +70,12 @@ type nodes struct {
 	close    context.CancelFunc
 }
 
+// leave goes to the next node, unless another request has done so.
+func (n *nodes) leave(left *node) {
+	at := int32(slices.Index(n.all, left))
+	n.at.CompareAndSwap(at, (at+1)%int32(len(n.all)))
+}
+
 func (n *nodes) isClosed() bool { return n.open.Err() != nil }
 
 // New makes a client. It connects at the first request.
@@ -184,9 +190,10 @@ func (c *Client) usual() *Client {
 	return &Client{nodes: c.nodes, timeout: c.timeout, answer: c.answer}
 }
 
-// renewing returns a copy for the renewals of a lease. A node that hangs leaves time to ask the next.
-func (c *Client) renewing(lease time.Duration) *Client {
-	return &Client{nodes: c.nodes, timeout: c.timeout, answer: min(c.answer, lease/3), isUrgent: true}
+// urgent returns a copy for requests that are of use only within this time, as a lease's renewals. A
+// node that hangs leaves time to ask the next one.
+func (c *Client) urgent(within time.Duration) *Client {
+	return &Client{nodes: c.nodes, timeout: c.timeout, answer: min(c.answer, within/3), isUrgent: true}
 }
 
 // Do runs a command on keys, exactly once.

@@ -83,9 +83,11 @@ func replyOf(err error) string {
 }
 
 // isUnanswered reports whether a request has ended because no node has answered it in time.
-func isUnanswered(err error) bool {
+func isUnanswered(err error) bool { return errors.Is(err, ErrNotDone) || isUnknown(err) }
+
+func isUnknown(err error) bool {
 	var unknown *UnknownError
-	return errors.Is(err, ErrNotDone) || errors.As(err, &unknown)
+	return errors.As(err, &unknown)
 }
 
 func firstWord(err error) string {

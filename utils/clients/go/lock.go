@@ -44,8 +44,7 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (*H
 	held := &Held{client: c.usual().Keeping(c.keep), name: name, owner: "/" + newID()}
 	held.lease = orDefault(options.Lease, 10*time.Second)
 	sent, err := held.acquire(ctx, options)
-	var unknown *UnknownError
-	if errors.As(err, &unknown) {
+	if isUnknown(err) {
 		_ = held.unlock(ctx, giveUp) // else the lease ends it
 	}
 	if err != nil {
@@ -119,7 +118,7 @@ func (h *Held) extend(sent time.Time) {
 func (h *Held) renew() {
 	watch := time.AfterFunc(time.Until(*h.ends.Load()), func() { h.Lost() })
 	defer watch.Stop()
-	client := h.client.renewing(h.lease)
+	client := h.client.urgent(h.lease)
 	for pause := h.lease / 3; ; {
 		sleep(h.ctx, pause)
 		if h.Lost() {
@@ -181,7 +180,7 @@ func (h *Held) Release(ctx context.Context) error {
 func (h *Held) unlock(ctx context.Context, timeout time.Duration, token ...any) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
-	err := h.client.renewing(timeout).Plain(ctx, append([]any{"UNLOCK", h.name, h.owner}, token...)...).Err()
+	err := h.client.urgent(timeout).Plain(ctx, append([]any{"UNLOCK", h.name, h.owner}, token...)...).Err()
 	if firstWord(err) == "WRONGTYPE" {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 
 const (
 	keepAlive = 5 * time.Second // so that a long wait notices when the node's machine is gone
-	mostIdle  = 4
+	mostIdle  = 64
 )
 
 var errSilent = errors.New("holdfast: the node has fallen silent during a wait")
@@ -30,6 +30,8 @@ type node struct {
 	pool  *redis.Client
 	idle  []*redis.Client // with one connection each
 	watch *watch
+	// When the first of the attempts began that their callers have ended in a row.
+	unansweredSince time.Time
 }
 
 func newNode(open context.Context, options redis.Options, answer time.Duration) *node {
@@ -72,13 +74,34 @@ func ask[T any](ctx context.Context, c *Client, n *node, do request[T]) (T, erro
 	n.mutex.Unlock()
 	limited, cancel := context.WithTimeout(ctx, c.answer)
 	defer cancel()
-	way := &link{client: pool}
+	way, began := &link{client: pool}, time.Now()
 	reply, err := unlessCancelled(ctx, func() (T, error) { return do(limited, way) })
 	err = way.end(err)
-	if outcomeOf(err) == noAnswer && isRunning(ctx) {
+	result := outcomeOf(err)
+	isEnded := (result == noAnswer || result == notHere) && !isRunning(ctx)
+	isSilent := n.staysUnanswered(isEnded, began)
+	if isSilent || (result == noAnswer && !isEnded) {
 		n.replace(pool)
 	}
+	if isSilent {
+		c.nodes.leave(n)
+	}
 	return reply, err
+}
+
+// staysUnanswered reports whether callers have ended all attempts for a whole time for an answer. So a
+// node that hangs is left, even if no caller waits that long.
+func (n *node) staysUnanswered(isEnded bool, began time.Time) bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.unansweredSince.IsZero() {
+		n.unansweredSince = began
+	}
+	isSilent := isEnded && time.Since(n.unansweredSince) >= n.answer
+	if isSilent || !isEnded {
+		n.unansweredSince = time.Time{}
+	}
+	return isSilent
 }
 
 // isRunning reports whether the context can't be why an attempt has ended. A socket may see a

@@ -2,8 +2,10 @@ package holdfast
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
+	"strconv"
 	"sync"
 	"time"
 
@@ -71,7 +73,7 @@ func (q *Queue) Take(ctx context.Context, wait time.Duration) (*Job, error) {
 		// A job whose reply is lost is due again after its lease, so this needs no ONCE.
 		reply, err := q.client.Waiting(left).Plain(ctx, command...).Slice()
 		if err == nil {
-			return q.newJob(ctx, reply[1].([]any)[0].([]any)), nil
+			return q.newJob(ctx, reply[1].([]any)[0].([]any))
 		}
 		if err != redis.Nil || time.Until(deadline) <= 0 {
 			return nil, err
@@ -128,17 +130,23 @@ type Job struct {
 	renewals context.Context // ends with the first Done or Retry
 	stop     context.CancelFunc
 
-	mutex  sync.Mutex // a renewal changes the ticket
-	ticket any
-	since  time.Time // the ticket is one lease after this
+	mutex         sync.Mutex // a renewal changes the ticket
+	ticket        int64
+	since         time.Time     // the ticket is one lease after this
+	pending       time.Duration // what a renewal in doubt may have added to it
+	mayBeFinished bool          // by a Done or Retry in doubt
 }
 
-func (q *Queue) newJob(ctx context.Context, leased []any) *Job {
-	job := &Job{Name: leased[0].(string), queue: q, ticket: leased[1], since: time.Now()}
+func (q *Queue) newJob(ctx context.Context, leased []any) (*Job, error) {
+	ticket, err := strconv.ParseInt(leased[1].(string), 10, 64)
+	if err != nil {
+		return nil, err
+	}
+	job := &Job{Name: leased[0].(string), queue: q, ticket: ticket, since: time.Now()}
 	job.ctx, job.lose = context.WithCancelCause(context.WithoutCancel(ctx))
 	job.renewals, job.stop = context.WithCancel(context.Background())
 	go job.renew()
-	return job
+	return job, nil
 }
 
 // Context ends when a node has said that the job is no longer this worker's. Its cause is ErrJobLost.
@@ -160,17 +168,33 @@ func (j *Job) finish(ctx context.Context, change []any, results [][]any) ([]*red
 	j.stop()
 	j.mutex.Lock()
 	defer j.mutex.Unlock()
-	return j.guarded(ctx, j.queue.client, [][]any{change}, results)
-}
-
-func (j *Job) guarded(ctx context.Context, client *Client, changes, commands [][]any) ([]*redis.Cmd, error) {
-	first := append([][]any{{"IFSCORE", j.queue.name, j.Name, j.ticket}}, changes...)
-	replies, err := client.guarded(ctx, first, commands)
-	if word := firstWord(err); word == "CHANGED" || word == "WRONGTYPE" {
-		err = fmt.Errorf("%w: %s", ErrJobLost, j.Name)
-		j.lose(err)
+	replies, err := j.guarded(func(guard []any) ([]*redis.Cmd, error) {
+		return j.queue.client.guarded(ctx, [][]any{guard, change}, results)
+	})
+	j.mayBeFinished = j.mayBeFinished || isUnknown(err)
+	if j.mayBeFinished && errors.Is(err, ErrJobLost) {
+		err = &UnknownError{Err: fmt.Errorf("the job %s is gone, perhaps by an earlier call that got no answer", j.Name)}
 	}
 	return replies, err
+}
+
+func (j *Job) guarded(transact func(guard []any) ([]*redis.Cmd, error)) ([]*redis.Cmd, error) {
+	replies, err := transact([]any{"IFSCORE", j.queue.name, j.Name, j.ticket})
+	switch {
+	case replyOf(err) != "CHANGED "+j.queue.name: // the results may have guards of their own
+		return replies, err
+	case j.pending > 0:
+		j.advance(j.pending)
+		return j.guarded(transact)
+	}
+	j.lose(fmt.Errorf("%w: %s", ErrJobLost, j.Name))
+	return nil, context.Cause(j.ctx)
+}
+
+func (j *Job) advance(passed time.Duration) {
+	j.ticket += passed.Milliseconds()
+	j.since = j.since.Add(passed)
+	j.pending = 0
 }
 
 func (j *Job) renew() {
@@ -190,14 +214,19 @@ func (j *Job) renew() {
 func (j *Job) extend() error {
 	j.mutex.Lock()
 	defer j.mutex.Unlock()
-	if err := j.renewals.Err(); err != nil {
-		return err
-	}
-	passed := time.Since(j.since).Truncate(time.Millisecond)
-	extension := []any{"ZINCRBY", j.queue.name, passed.Milliseconds(), j.Name}
-	replies, err := j.guarded(j.ctx, j.queue.client.renewing(j.queue.options.Lease), nil, [][]any{extension})
+	var passed time.Duration
+	_, err := j.guarded(func(guard []any) ([]*redis.Cmd, error) {
+		if passed = j.pending; passed == 0 {
+			passed = max(time.Since(j.since).Truncate(time.Millisecond), time.Millisecond)
+		}
+		extension := []any{"ZINCRBY", j.queue.name, passed.Milliseconds(), j.Name}
+		// Done and Retry end it, and don't wait for it.
+		return j.queue.client.urgent(j.queue.options.Lease).guarded(j.renewals, [][]any{guard}, [][]any{extension})
+	})
 	if err == nil {
-		j.ticket, j.since = replies[0].Val(), j.since.Add(passed)
+		j.advance(passed)
+	} else if isUnknown(err) {
+		j.pending = passed
 	}
 	return err
 }

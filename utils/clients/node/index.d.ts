@@ -61,7 +61,7 @@ export interface LockOptions {
   limit?: number;
   /** What `holder` answers. */
   identity?: string;
-  /** Ends the wait, which throws the signal's reason and holds nothing. */
+  /** Ends the wait, which throws the signal's reason. */
   signal?: AbortSignal;
 }
 

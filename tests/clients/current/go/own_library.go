@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -31,7 +32,10 @@ func ownLibrary() {
 	options.DB, _ = strconv.Atoi(os.Getenv("OWN_DB"))
 	options.PoolSize, _ = strconv.Atoi(os.Getenv("OWN_POOL"))
 	if os.Getenv("OWN_TLS") != "" {
-		options.TLSConfig = &tls.Config{}
+		options.TLSConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+	}
+	if file := os.Getenv("OWN_CA"); file != "" {
+		options.TLSConfig.RootCAs.AppendCertsFromPEM(must(os.ReadFile(file)))
 	}
 	client := must(holdfast.New(holdfast.Options{
 		Timeout: millis(os.Getenv("OWN_TIMEOUT_MS")), AnswerTimeout: millis(os.Getenv("OWN_ANSWER_MS")), Redis: options}))

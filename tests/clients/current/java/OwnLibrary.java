@@ -7,7 +7,16 @@ import holdfast.Job;
 import holdfast.Lock;
 import holdfast.Reply;
 import java.io.BufferedReader;
+import java.io.File;
+import java.io.FileInputStream;
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.InputStream;
 import java.io.InputStreamReader;
+import java.io.OutputStream;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -24,6 +33,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import redis.clients.jedis.SslOptions;
 import redis.clients.jedis.exceptions.JedisDataException;
 
 /** Takes the orders of scenarios.py, for the Java library. */
@@ -32,11 +42,29 @@ public final class OwnLibrary {
       new Client(
               System.getenv("HOLDFAST_NODES"),
               config -> config.user(System.getenv("OWN_USERNAME")).password(System.getenv("OWN_PASSWORD"))
-                  .database(Integer.parseInt(System.getenv().getOrDefault("OWN_DB", "0"))).ssl(System.getenv("OWN_TLS") != null))
+                  .database(Integer.parseInt(System.getenv().getOrDefault("OWN_DB", "0"))).sslOptions(tls()))
           .withTimeouts(millis(System.getenv("OWN_TIMEOUT_MS")), millis(System.getenv("OWN_ANSWER_MS")));
 
   private static Held held;
   private static Job job;
+
+  private static SslOptions tls() {
+    if (System.getenv("OWN_CA") == null) {
+      return System.getenv("OWN_TLS") == null ? null : SslOptions.builder().build();
+    }
+    try (InputStream ca = new FileInputStream(System.getenv("OWN_CA"))) {
+      KeyStore trusted = KeyStore.getInstance("JKS");
+      trusted.load(null);
+      trusted.setCertificateEntry("ca", CertificateFactory.getInstance("X.509").generateCertificate(ca));
+      File file = new File(System.getenv("OWN_CA") + ".jks");
+      try (OutputStream out = new FileOutputStream(file)) {
+        trusted.store(out, "trusted".toCharArray());
+      }
+      return SslOptions.builder().trustStoreType("JKS").truststore(file, "trusted".toCharArray()).build();
+    } catch (IOException | GeneralSecurityException error) {
+      throw new IllegalStateException(error);
+    }
+  }
 
   private static Duration millis(String text) {
     return text.equals("forever") ? ChronoUnit.FOREVER.getDuration() : Duration.ofMillis(Long.parseLong(text));

@@ -1,6 +1,7 @@
 // Takes the orders of scenarios.py, for the Node.js library.
 'use strict';
 
+const fs = require('fs');
 const readline = require('readline');
 const { setTimeout: pause } = require('timers/promises');
 
@@ -8,14 +9,14 @@ const { ReplyError } = require('ioredis');
 
 const { Client, CommandFailed, History, Queue, Unknown } = require('../../../../utils/clients/node');
 
-const { OWN_TIMEOUT_MS, OWN_ANSWER_MS, OWN_USERNAME, OWN_PASSWORD, OWN_DB, OWN_TLS } = process.env;
+const { OWN_TIMEOUT_MS, OWN_ANSWER_MS, OWN_USERNAME, OWN_PASSWORD, OWN_DB, OWN_TLS, OWN_CA } = process.env;
 const client = new Client(undefined, {
   timeoutMs: Number(OWN_TIMEOUT_MS),
   answerMs: Number(OWN_ANSWER_MS),
   username: OWN_USERNAME,
   password: OWN_PASSWORD,
   db: OWN_DB,
-  tls: OWN_TLS && {},
+  tls: OWN_TLS && { ca: OWN_CA && fs.readFileSync(OWN_CA) },
 });
 let held, job;
 

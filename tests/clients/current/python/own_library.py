@@ -27,7 +27,7 @@ def option(name: str, convert=str):
 
 
 given = {"username": option("USERNAME"), "password": option("PASSWORD"), "db": option("DB", int)}
-given |= {"max_connections": option("POOL", int), "ssl": option("TLS", bool)}
+given |= {"max_connections": option("POOL", int), "ssl": option("TLS", bool), "ssl_ca_certs": option("CA")}
 client = library.Client(
     timeout_s=option("TIMEOUT_MS", int) / 1000,
     answer_s=option("ANSWER_MS", int) / 1000,

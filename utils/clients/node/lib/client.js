@@ -5,7 +5,7 @@ const { randomUUID } = require('crypto');
 const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
-const { GUARDED, checked, checkedOptions, split } = require('./commands');
+const { GUARDED, checked, split } = require('./commands');
 const { Changed, CommandFailed, HoldfastError, NotDone, Unknown, isRefusal } = require('./errors');
 const { acquire, holder } = require('./locks');
 const { Node } = require('./node');
@@ -79,7 +79,7 @@ class Client {
 
   // The same behind commands of this library, whose replies the caller doesn't get.
   async [GUARDED](first, commands, options = {}, isUrgent = false) {
-    const { buffers, ifRevisions = {} } = checkedOptions('transaction', options, [...ONCE_OPTIONS, 'ifRevisions']);
+    const { buffers, ifRevisions = {} } = options;
     const pairs = ifRevisions instanceof Map ? [...ifRevisions] : Object.entries(ifRevisions);
     const all = [...(pairs.length > 0 ? [['IFREV', ...pairs.flat()]] : []), ...first, ...commands].map(checked);
     const send = (connection, prefix) => connection.transaction(prefix.length > 0 ? [prefix, ...all] : all, buffers);
@@ -132,8 +132,9 @@ class Client {
       const why = last.name === 'ReplyError' ? last.message.replace(ABORTED, '') : null;
       if (why === null ? state.isSent : /^INDOUBT\b/.test(why)) inDoubtMs ??= elapsedMs;
       else if (why !== null && !NOT_DONE.test(why) && !(inDoubtMs !== null && REFUSED.test(why))) throw last;
+      const leaves = why === null ? !signal?.aborted || state.isSilent : CUT_OFF.test(why);
+      if (leaves && this.#at === at) this.#at = (at + 1) % this.#nodes.length;
       if (signal?.aborted) break;
-      if ((why === null || CUT_OFF.test(why)) && this.#at === at) this.#at = (at + 1) % this.#nodes.length;
       if (inDoubtMs !== null && !repeats) {
         throw new Unknown(`it may have been done, and isn't sent again without ONCE: ${last.message}`, { cause: last });
       }
@@ -163,8 +164,7 @@ class Client {
   }
 
   async lock(name, options = {}) {
-    const known = ['leaseMs', 'waitMs', 'shared', 'limit', 'identity', 'signal'];
-    return acquire(this, checked(['LOCK', name])[1], checkedOptions('lock', options, known));
+    return acquire(this, checked(['LOCK', name])[1], options);
   }
 
   async holder(name) {

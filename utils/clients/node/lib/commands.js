@@ -25,7 +25,7 @@ function checked(command) {
   if (words.length === 0) throw new TypeError('a command needs a name');
   const start = words.slice(0, 2).map((word) => (Buffer.isBuffer(word) ? word.toString('latin1', 0, 32) : word));
   const changing = CHANGES_CONNECTION.exec(start.join(' '));
-  if (changing) throw new TypeError(`${changing[1]} needs a connection of your own, or an option of Client`);
+  if (changing) throw new TypeError(`${changing[1]} needs a connection of your own`);
   return words;
 }
 

@@ -5,7 +5,7 @@ const { performance } = require('perf_hooks');
 
 const Redis = require('ioredis');
 
-const MOST_IDLE = 4; // of those others, kept for the next requests
+const MOST_IDLE = 64; // of those others, kept for the next requests
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 // Whoever repeats a request has to know whether it may be done twice, so ioredis repeats none.
@@ -25,6 +25,17 @@ function after(ms, action) {
   return setTimeout(action, Math.min(ms, LONGEST_TIMER_MS)).unref();
 }
 
+// Node.js warns of more than ten listeners to one signal, so all calls share one.
+const LISTENERS = new WeakMap();
+
+function listenersOf(signal) {
+  if (!LISTENERS.has(signal)) {
+    LISTENERS.set(signal, new Set());
+    signal.addEventListener('abort', () => LISTENERS.get(signal).forEach((listener) => listener()), { once: true });
+  }
+  return LISTENERS.get(signal);
+}
+
 // The promise's outcome, or an error when that takes too long or the signal is aborted.
 async function within(ms, promise, signal) {
   let timer, abort;
@@ -33,12 +44,12 @@ async function within(ms, promise, signal) {
     abort = () => reject(new Error('the call is aborted'));
   });
   if (signal?.aborted) abort();
-  signal?.addEventListener('abort', abort);
+  if (signal) listenersOf(signal).add(abort);
   try {
     return await Promise.race([promise, ended]);
   } finally {
     clearTimeout(timer);
-    signal?.removeEventListener('abort', abort);
+    if (signal) listenersOf(signal).delete(abort);
   }
 }
 
@@ -166,6 +177,7 @@ class Node {
   #isClosed = false;
   #options;
   #shared = null;
+  #unansweredSinceMs = null;
   #watch = null;
 
   constructor(options, answerMs) {
@@ -173,8 +185,28 @@ class Node {
     this.#options = options;
   }
 
-  // Makes one attempt, and sets `state.isSent` if the node may have got it.
-  async ask(request, { waitMs, answerMs, isUrgent, signal }, state) {
+  // Makes one attempt. Sets `state.isSent` if the node may have got it, and `state.isSilent` if the node has answered none of
+  // the attempts that were aborted within a whole time for an answer.
+  async ask(request, limits, state) {
+    const beganMs = performance.now();
+    try {
+      const reply = await this.#ask(request, limits, state);
+      this.#unansweredSinceMs = null;
+      return reply;
+    } catch (error) {
+      if (limits.signal?.aborted && limits.waitMs === 0) {
+        this.#unansweredSinceMs ??= beganMs;
+        state.isSilent = performance.now() - this.#unansweredSinceMs >= this.#answerMs;
+      }
+      if (state.isSilent) {
+        this.#unansweredSinceMs = null;
+        this.#shared?.then((connection) => connection.close()).catch(() => {});
+      }
+      throw error;
+    }
+  }
+
+  async #ask(request, { waitMs, answerMs, isUrgent, signal }, state) {
     const isOwn = waitMs > 0 || isUrgent;
     const isWatched = waitMs > this.#answerMs;
     const opening = isWatched ? this.#watched() : isOwn ? this.#own() : this.#sharedConnection();

@@ -5,7 +5,7 @@ const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
 const { GUARDED, checkedOptions } = require('./commands');
-const { Changed, HoldfastError, JobLost, isRefusal } = require('./errors');
+const { Changed, HoldfastError, JobLost, Unknown } = require('./errors');
 const { renewalLimits } = require('./locks');
 const { nameText } = require('./names');
 const { after } = require('./node');
@@ -15,7 +15,10 @@ const LONGEST_WAIT_MS = 1000;
 const PAUSE_MS = 100; // after a call that no node has answered
 const IS_OVER = Symbol('is over');
 
-const dueMs = (delayMs) => (delayMs > 0 ? Math.ceil(Date.now() + delayMs + 1) : Date.now());
+function dueMs(delayMs = 0) {
+  if (!Number.isFinite(delayMs)) throw new TypeError(`a delay is a number of milliseconds, not '${delayMs}'`);
+  return delayMs > 0 ? Math.ceil(Date.now() + delayMs + 1) : Date.now();
+}
 
 // A job that this worker has leased. The lease is renewed in the background until `done` or `retry`.
 class Job {
@@ -23,7 +26,9 @@ class Job {
   #client;
   #end = new AbortController();
   #leaseMs;
+  #mayBeFinished = false; // by a `done` or `retry` in doubt
   #member;
+  #pendingMs = 0; // what a renewal in doubt may have added to the ticket
   #queue;
   #renewal = null; // the last one, which changes the ticket
   #sinceMs = performance.now(); // the ticket is one lease after this
@@ -37,7 +42,7 @@ class Job {
     this.#queue = queue;
     this.#leaseMs = leaseMs;
     this.#member = member;
-    this.#ticket = ticket;
+    this.#ticket = Number(ticket);
     this.#renewIn(leaseMs / 3);
   }
 
@@ -60,19 +65,35 @@ class Job {
     this[IS_OVER] = true;
     clearTimeout(this.#timer);
     await this.#renewal;
-    return this.#guarded([change], results, {}, false);
+    try {
+      return await this.#guarded((guard) => this.#client[GUARDED]([guard, change], results));
+    } catch (error) {
+      this.#mayBeFinished ||= error instanceof Unknown;
+      if (!this.#mayBeFinished || !(error instanceof JobLost)) throw error;
+      throw new Unknown(`the job ${this.name} is gone, perhaps by an earlier call that got no answer`, { cause: error });
+    }
   }
 
-  async #guarded(changes, commands, limits, isUrgent) {
-    const guard = ['IFSCORE', this.#queue, this.#member, this.#ticket];
+  async #guarded(transact) {
     try {
-      return await this.#client[GUARDED]([guard, ...changes], commands, limits, isUrgent);
+      return await transact(['IFSCORE', this.#queue, this.#member, this.#ticket]);
     } catch (error) {
-      if (!(error instanceof Changed) && !isRefusal(error, /^WRONGTYPE /)) throw error;
+      // The results may have guards of their own.
+      if (!(error instanceof Changed) || error.message !== `CHANGED ${this.#queue}`) throw error;
+      if (this.#pendingMs > 0) {
+        this.#advance(this.#pendingMs);
+        return this.#guarded(transact);
+      }
       const lost = new JobLost(`the job ${this.name} is no longer this worker's`, { cause: error });
       this.#end.abort(lost);
       throw lost;
     }
+  }
+
+  #advance(passedMs) {
+    this.#ticket += passedMs;
+    this.#sinceMs += passedMs;
+    this.#pendingMs = 0;
   }
 
   #renewIn(ms) {
@@ -80,14 +101,20 @@ class Job {
     this.#timer = after(ms, () => (this.#renewal = this.#renew()));
   }
 
+  // Adds the time that has passed to the lease.
   async #renew() {
-    const passedMs = Math.round(performance.now() - this.#sinceMs);
-    const extension = ['ZINCRBY', this.#queue, passedMs, this.#member];
+    let passedMs;
+    const extend = (guard) => {
+      passedMs = this.#pendingMs || Math.max(Math.round(performance.now() - this.#sinceMs), 1);
+      const extension = ['ZINCRBY', this.#queue, passedMs, this.#member];
+      return this.#client[GUARDED]([guard], [extension], renewalLimits(this.#client, this.#leaseMs), true);
+    };
     try {
-      [this.#ticket] = await this.#guarded([], [extension], renewalLimits(this.#client, this.#leaseMs), true);
-      this.#sinceMs += passedMs;
+      await this.#guarded(extend);
+      this.#advance(passedMs);
       this.#renewIn(this.#leaseMs / 3);
-    } catch {
+    } catch (error) {
+      if (error instanceof Unknown) this.#pendingMs = passedMs;
       this.#renewIn(this.#leaseMs / 10);
     }
   }

@@ -40,6 +40,9 @@ KEEP_ALIVE = {
 }
 FIRST_PAUSE_S = 0.01
 LONGEST_PAUSE_S = 0.5
+# For loops that go on for ever. A node that is cut off says so only when a wait is over, so each one is short.
+LONGEST_WAIT_S = 1.0
+PAUSE_S = 0.1  # after a call that no node has answered
 # How long the server keeps a reply without PX, and at most.
 USUAL_KEEP_S = 600.0
 LONGEST_KEEP_S = 366 * 24 * 3600.0
@@ -126,6 +129,7 @@ class Rotation:
 
     def __init__(self, count: int) -> None:
         self.at = random.randrange(count)
+        self.unanswered_since_s: Optional[float] = None  # of the attempts there that were cancelled in a row
         self._count = count
         self._lock = threading.Lock()
 
@@ -134,6 +138,7 @@ class Rotation:
         with self._lock:
             if self.at == at:
                 self.at = (at + 1) % self._count
+                self.unanswered_since_s = None
 
 
 class Attempts:
@@ -188,6 +193,17 @@ class Attempts:
         pause_s = self._pause_s * random.uniform(0.5, 1)
         self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)
         return pause_s
+
+    def answered(self) -> None:
+        self._rotation.unanswered_since_s = None
+
+    def cancelled(self) -> None:
+        """A node that hangs is left, even if no caller waits for a whole `answer_s`."""
+        if self._limits.waits_s > 0 or self._rotation.at != self._at:
+            return
+        since_s = self._rotation.unanswered_since_s = self._rotation.unanswered_since_s or self._began[0]
+        if time.monotonic() - since_s >= self._limits.answer_s:
+            self._rotation.leave(self._at)
 
     def end(self, why: Optional[str] = None) -> HoldfastError:
         """What the request ends with if there is no further attempt."""

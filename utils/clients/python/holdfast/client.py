@@ -157,7 +157,7 @@ class Client:
         return int(self("SEQNEXT", name) if count == 1 else self("SEQNEXT", name, "COUNT", count)[0])
 
     def close(self) -> None:
-        """Closes the connections, and ends waits with an error. A later call connects again."""
+        """Closes the idle connections, and ends waits with an error. Jobs end with their leases. A later call connects again."""
         self._closings += 1
         for node in self._nodes:
             node.close()

@@ -1,6 +1,7 @@
 """Commands on their way to redis-py, and their replies on the way back. Does no I/O."""
 
 import contextlib
+import datetime
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Optional, Union
@@ -11,6 +12,8 @@ from .errors import Changed, CommandFailed, first_word
 
 Argument = Union[str, bytes, int, float]
 Command = tuple[Argument, ...]
+Name = Union[str, bytes]
+Time = Union[datetime.datetime, float]  # a number is a Unix time in seconds
 Shapes = Mapping[Any, Callable[..., Any]]  # redis-py's callbacks, by the names of commands
 
 # These would change a connection that later calls use.
@@ -22,6 +25,10 @@ CHANGES_CONNECTION = re.compile(
 OTHER_FORMS = {"SET": ("GET", 3), "HSCAN": ("NOVALUES", 3), "XCLAIM": ("JUSTID", 6), "XAUTOCLAIM": ("JUSTID", 6)}
 # What follows these words is a value.
 TAKES_VALUE = ("IFEQ", "IFNE", "MATCH", "SESSION")
+
+
+def unix_ms(moment: Time) -> float:
+    return 1000 * (moment.timestamp() if isinstance(moment, datetime.datetime) else moment)
 
 
 def _upper(word: Argument) -> str:

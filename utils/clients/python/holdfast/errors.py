@@ -49,7 +49,7 @@ class JobLost(Changed):
     """Another worker has the job or has finished it, and nothing was written."""
 
 
-class CommandFailed(redis.ResponseError):
+class CommandFailed(redis.ResponseError):  # type: ignore[misc]  # redis-py may come without types
     """A transaction has run, and one of its commands has failed. As in Redis, the others were done.
 
     `replies` has the reply or the error of each command. This is also an instance of the first error's class.
@@ -59,8 +59,10 @@ class CommandFailed(redis.ResponseError):
 
     @staticmethod
     def of(message: str, cause: Exception, replies: list[Any]) -> "CommandFailed":
-        error = _failure_class(type(cause)).__new__(_failure_class(type(cause)))
-        vars(error).update(vars(cause))
+        kind: Any = type(cause)
+        error = Exception.__new__(_failure_class(kind))
+        for name, value in vars(cause).items():
+            setattr(error, name, value)
         error.args = (message,)
         error.replies = replies
         return error
@@ -77,6 +79,7 @@ def _failure_class(cause: Any) -> type[CommandFailed]:
 
 def first_word(error: BaseException) -> str:
     """The code of a server's error; of a transaction that was refused as a whole, that of the cause."""
-    if isinstance(error, CommandFailed):
-        return ""
+    is_aborted = any(isinstance(each, redis.exceptions.ExecAbortError) for each in (error, error.__context__))
+    if not is_aborted and ABORTED.match(str(error)):
+        return ""  # of one command in a transaction that has run
     return WORD_OF_CLASS.get(type(error).__name__) or ABORTED.sub("", str(error)).split(" ", 1)[0]

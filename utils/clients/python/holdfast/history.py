@@ -8,10 +8,10 @@ from typing import Any, Literal, NamedTuple, Optional, Union
 
 import redis
 
+from .attempts import LONGEST_WAIT_S, PAUSE_S
 from .client import Client
-from .commands import Argument
+from .commands import Argument, Name, Time, unix_ms
 from .errors import HoldfastError, first_word
-from .leases import LONGEST_WAIT_S, PAUSE_S, Name, Time, unix_ms
 
 Start = Union[int, tuple[str, Argument]]  # a cursor, or the words of CHANGES for another place
 

@@ -8,20 +8,22 @@ from typing import Any, Optional
 
 import redis
 
+from .attempts import LONGEST_WAIT_S, PAUSE_S
 from .client import Client
-from .commands import Argument, Command, raising_changed
+from .commands import Argument, Command, Name, Time, raising_changed
 from .errors import HoldfastError
-from .leases import LOG, LONGEST_WAIT_S, PAUSE_S, Name, Ticket, Time, due_ms, lease_request, renewal_limits
+from .leases import LOG, Outdated, Ticket, due_ms, lease_request, renewal_limits
 
 
 class Job:
     """A job that this worker has leased. The lease is renewed in the background until `done` or `retry`."""
 
     def __init__(self, client: Client, ticket: Ticket, lease_ms: int) -> None:
-        self.name = ticket.job
+        self.name = ticket.name
         self._client = client
         self._ticket = ticket
         self._lease_ms = lease_ms
+        self._is_closed = client._closed_from_now()
         self._over = threading.Event()
         self._mutex = threading.Lock()  # a renewal changes the ticket
         threading.Thread(target=self._renew, name="job", daemon=True).start()
@@ -41,20 +43,25 @@ class Job:
 
     def _finish(self, change: Command, results: Iterable[Iterable[Argument]]) -> list[Any]:
         self._over.set()
-        with self._mutex, raising_changed(), self._ticket.guarding() as guards:
-            return self._client._guarded([*guards, change], results)
+        commands = [tuple(command) for command in results]
+        with self._mutex, raising_changed():
+            while True:
+                with contextlib.suppress(Outdated), self._ticket.finishing(change) as first:
+                    return self._client._guarded(first, commands)
 
     def _renew(self) -> None:
         limits = renewal_limits(self._client._limits(), self._lease_ms)
         pause_s = self._lease_ms / 3000
-        while not self.lost and not self._over.wait(pause_s):
-            pause_s = self._lease_ms / 10_000
-            with self._mutex, contextlib.suppress(HoldfastError, redis.RedisError), self._ticket.guarding() as guards:
+        while not self.lost and not self._over.wait(pause_s) and not self._is_closed():
+            with self._mutex:
                 if self._over.is_set():
                     return
-                extension, since_s = self._ticket.extension()
-                self._ticket.extended(self._client._guarded(guards, [extension], limits)[0], since_s)
-                pause_s = self._lease_ms / 3000
+                try:
+                    with self._ticket.renewing() as commands:
+                        self._client._guarded([], commands, limits)
+                    pause_s = self._lease_ms / 3000
+                except (Outdated, HoldfastError, redis.RedisError):
+                    pause_s = self._lease_ms / 10_000
 
 
 class Queue:

@@ -2,35 +2,26 @@
 
 import asyncio
 import contextlib
-import datetime
 import logging
 import math
 import secrets
+import sys
 import threading
 import time
 from collections.abc import Iterator
-from typing import Any, Generic, Optional, TypeVar, Union
+from typing import Any, Generic, NamedTuple, Optional, TypeVar
 
 import redis
 
 from .attempts import Limits
-from .commands import Command
-from .errors import JobLost, LockLost, NotDone, first_word
+from .commands import Command, Name, Time, unix_ms
+from .errors import JobLost, LockLost, NotDone, Unknown, first_word
 
-Name = Union[str, bytes]
-Time = Union[datetime.datetime, float]  # a number is a Unix time in seconds
 HeldT = TypeVar("HeldT")
 
 LOG = logging.getLogger("holdfast")
-# A node that is cut off says so only when a wait is over, so each one is short.
-LONGEST_WAIT_S = 1.0
-PAUSE_S = 0.1  # after a call that no node has answered
 # For the UNLOCK after an acquisition that has ended in doubt.
 GIVE_UP = Limits(timeout_s=1.0, answer_s=0.3, is_urgent=True)
-
-
-def unix_ms(moment: Time) -> float:
-    return 1000 * (moment.timestamp() if isinstance(moment, datetime.datetime) else moment)
 
 
 def renewal_limits(usual: Limits, lease_ms: int) -> Limits:
@@ -66,7 +57,8 @@ class Claim:
         return ("LOCK", self.name, self.owner, self.lease_ms, "XX")
 
     def release(self) -> Command:
-        return ("UNLOCK", self.name, self.owner, *(("TOKEN", self.token) if self.token else ()))
+        command = ("UNLOCK", self.name, self.owner)
+        return (*command, "TOKEN", self.token) if self.token else command
 
     def next_wait_s(self) -> float:
         """How long the next request may wait. Raises when the time is up."""
@@ -112,6 +104,11 @@ class Claim:
             raise LockLost(f"the lock {self.name} is lost") from error
 
 
+class Block(NamedTuple):
+    frame: object  # of the function with the `with`
+    runner: object  # its task or thread
+
+
 class LockBase(Generic[HeldT]):
     """A lock's options, and what its `with` blocks hold."""
 
@@ -119,9 +116,13 @@ class LockBase(Generic[HeldT]):
         self.name = name
         self._lease_ms = lease_ms
         self._wait_s = wait_s
-        self._form: Command = ("SHARED",) if shared else ("LIMIT", limit) if limit != 1 else ()
+        self._form: Command = ()
+        if shared:
+            self._form = ("SHARED",)
+        elif limit != 1:
+            self._form = ("LIMIT", limit)
         self._identity = identity
-        self._entered: list[tuple[object, HeldT]] = []  # with the task or thread of each, the last one first
+        self._entered: list[tuple[Block, HeldT]] = []  # the last one first
         self._mutex = threading.Lock()
 
     def _claim(self) -> Claim:
@@ -129,22 +130,27 @@ class LockBase(Generic[HeldT]):
 
     def _enter(self, held: HeldT) -> HeldT:
         with self._mutex:
-            self._entered.insert(0, (_task_or_thread(), held))
+            self._entered.insert(0, (_calling_block(), held))
         return held
 
     def _exit(self) -> Optional[HeldT]:
-        """What the caller's innermost block holds. A block may also be left by another thread than has entered it."""
-        caller = _task_or_thread()
+        """What the block holds that is being left."""
+        caller = _calling_block()
         with self._mutex:
-            own = next((i for i, (entrant, _) in enumerate(self._entered) if entrant == caller), -1)
-            return self._entered.pop(own)[1] if self._entered else None
+            blocks = list(enumerate(block for block, _ in self._entered))
+            # A generator may go on in another thread, and an ExitStack leaves in another function than it enters.
+            places = [i for i, block in blocks if block.frame is caller.frame]
+            places += [i for i, block in blocks if block.runner == caller.runner]
+            return self._entered.pop(places[0] if places else -1)[1] if self._entered else None
 
 
-def _task_or_thread() -> object:
+def _calling_block() -> Block:
+    """For `_enter` and `_exit`, which the methods of `with` call."""
     try:
-        return asyncio.current_task() or threading.get_ident()
+        task = asyncio.current_task()
     except RuntimeError:  # no loop runs
-        return threading.get_ident()
+        task = None
+    return Block(sys._getframe(2).f_back, task or threading.get_ident())
 
 
 def identity_in(lock_info: Any) -> Optional[str]:
@@ -164,39 +170,74 @@ def due_ms(delay_s: float, at: Optional[Time] = None) -> int:
 
 def lease_request(queue: str, lease_ms: int, wait_s: float) -> Command:
     # A timeout of 0 would be for ever.
-    start = ("BZMPOP", max(wait_s, 0.001)) if wait_s > 0 else ("ZMPOP",)
-    return (*start, 1, queue, "MIN", "DUE", "LEASE", lease_ms)
+    words = (1, queue, "MIN", "DUE", "LEASE", lease_ms)
+    return ("BZMPOP", max(wait_s, 0.001), *words) if wait_s > 0 else ("ZMPOP", *words)
+
+
+class Outdated(Exception):
+    """The ticket was that before a renewal in doubt. The request is to be made again."""
 
 
 class Ticket:
     """A worker's lease of a job, which lasts for as long as the job has this score."""
 
-    def __init__(self, queue: str, reply: Any) -> None:
-        self.job, self._score = reply[1][0]
+    def __init__(self, queue: Name, reply: Any) -> None:
+        self.name, score = reply[1][0]
         self.is_lost = False
         self._queue = queue
+        self._score = int(score)
         self._since_s = time.monotonic()  # the score is one lease after this
-
-    def extension(self) -> tuple[Command, float]:
-        """The command that extends the lease by the time that has passed, and what `extended` needs."""
-        now_s = time.monotonic()
-        return ("ZINCRBY", self._queue, round((now_s - self._since_s) * 1000), self.job), now_s
-
-    def extended(self, score: float, since_s: float) -> None:
-        self._score, self._since_s = score, since_s
+        self._pending_ms = 0  # what a renewal in doubt may have added to the score
+        self._may_be_finished = False  # by a `done` or `retry` in doubt
 
     def removal(self) -> Command:
-        return ("ZREM", self._queue, self.job)
+        return ("ZREM", self._queue, self.name)
 
     def return_after(self, delay_s: float) -> Command:
-        return ("ZADD", self._queue, due_ms(delay_s), self.job)
+        return ("ZADD", self._queue, due_ms(delay_s), self.name)
 
     @contextlib.contextmanager
-    def guarding(self) -> Iterator[list[Command]]:
+    def renewing(self) -> Iterator[list[Command]]:
+        """Yields the transaction that extends the lease by the time that has passed."""
+        passed_ms = self._pending_ms or max(round((time.monotonic() - self._since_s) * 1000), 1)
         try:
-            yield [("IFSCORE", self._queue, self.job, self._score)]
-        except redis.ResponseError as error:
-            if first_word(error) not in ("CHANGED", "WRONGTYPE"):
+            with self._guarding() as guard:
+                yield [guard, ("ZINCRBY", self._queue, passed_ms, self.name)]
+        except Unknown:
+            self._pending_ms = passed_ms
+            raise
+        self._advance(passed_ms)
+
+    @contextlib.contextmanager
+    def finishing(self, change: Command) -> Iterator[list[Command]]:
+        """Yields the commands that stand before the results."""
+        try:
+            with self._guarding() as guard:
+                yield [guard, change]
+        except (Unknown, asyncio.CancelledError, KeyboardInterrupt):
+            self._may_be_finished = True
+            raise
+        except JobLost as error:
+            if not self._may_be_finished:
                 raise
+            raise Unknown(f"the job {self.name!r} is gone, perhaps by an earlier call that got no answer") from error
+
+    def _advance(self, passed_ms: int) -> None:
+        self._score += passed_ms
+        self._since_s += passed_ms / 1000
+        self._pending_ms = 0
+
+    @contextlib.contextmanager
+    def _guarding(self) -> Iterator[Command]:
+        try:
+            yield ("IFSCORE", self._queue, self.name, self._score)
+        except redis.ResponseError as error:
+            queue = self._queue.decode(errors="replace") if isinstance(self._queue, bytes) else self._queue
+            # The results may have guards of their own.
+            if str(error) != f"CHANGED {queue}":
+                raise
+            if self._pending_ms > 0:
+                self._advance(self._pending_ms)
+                raise Outdated from error
             self.is_lost = True
-            raise JobLost(f"the job {self.job!r} is no longer this worker's") from error
+            raise JobLost(f"the job {self.name!r} is no longer this worker's") from error

@@ -18,6 +18,11 @@ from .attempts import CONNECT_S, NO_ANSWER, Address, Limits, connecting, redis_o
 LOOK_S = 0.2  # how often a wait looks whether it has to end
 
 
+def _close_idle(pool: redis.Redis) -> None:
+    """redis-py can't close a connection that another thread is using."""
+    pool.connection_pool.disconnect(inuse_connections=False)
+
+
 class Watch:
     """A connection on which a node is asked whether it is still there, for the long waits that began after it."""
 
@@ -43,7 +48,7 @@ class Watch:
             raise self.failure
 
     def close(self) -> None:
-        self._connection.close()
+        _close_idle(self._connection)
 
 
 class Patience:
@@ -134,12 +139,14 @@ class Node:
             with contextlib.ExitStack() as stack:
                 watch = self._checked_watch() if limits.needs_watch else None
                 stack.callback(PATIENCE.reset, PATIENCE.set(Patience(limits, watch, is_closed)))
+                if watch is None:
+                    return request(self._own)
                 # A connection that is older than the watch could be dead without it.
-                return request(self._own if watch is None else stack.enter_context(self._patient_pool()))
+                new = self._patient_pool()
+                stack.callback(_close_idle, new)
+                return request(new)
         except NO_ANSWER:
-            # The idle connections are most likely dead, too.
-            for pool in (self.usual, self._unrepeating, self._own):
-                pool.connection_pool.disconnect(inuse_connections=False)
+            self._close_pools()  # the idle connections are most likely dead, too
             raise
 
     def _checked_watch(self) -> Watch:
@@ -151,10 +158,11 @@ class Node:
             watch.check()
         return watch
 
+    def _close_pools(self) -> None:
+        for pool in (self.usual, self._unrepeating, self._own):
+            _close_idle(pool)
+
     def close(self) -> None:
-        for pool in (self.usual, self._unrepeating):
-            pool.connection_pool.disconnect()
-        # Attempts on the others end by themselves, and close them.
-        self._own.connection_pool.disconnect(inuse_connections=False)
+        self._close_pools()
         if self._watch is not None:
             self._watch.close()

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from typing import Any, Optional, Union
 
 import redis
@@ -105,7 +105,7 @@ class Client:
         limits = limits or self._limits()
         return transaction.replies(await self._do_once(request, Once(once, keep_s, limits), limits), self._shapes)
 
-    async def _do_once(self, request: Callable[[Redis, Command], Awaitable[Any]], once: Once, limits: Limits) -> Any:
+    async def _do_once(self, request: Callable[[Redis, Command], Any], once: Once, limits: Limits) -> Any:
         """Gives the request the words of ONCE; in a database in memory none."""
         try:
             return await self._attempt(lambda node: request(node, once.words), limits, once)
@@ -124,7 +124,12 @@ class Client:
                     raise attempts.end("all connections are in use")
                 node = self._nodes[attempts.begin()]
                 try:
-                    return await node.ask(request, limits)
+                    reply = await node.ask(request, limits)
+                    attempts.answered()
+                    return reply
+                except asyncio.CancelledError:
+                    attempts.cancelled()
+                    raise
                 except (redis.ResponseError, *NO_ANSWER) as error:
                     pause_s = attempts.failed(error)
             await asyncio.sleep(pause_s)

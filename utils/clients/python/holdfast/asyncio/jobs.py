@@ -8,9 +8,10 @@ from typing import Any, Optional
 
 import redis
 
-from ..commands import Argument, Command, raising_changed
+from ..attempts import LONGEST_WAIT_S, PAUSE_S
+from ..commands import Argument, Command, Name, Time, raising_changed
 from ..errors import HoldfastError
-from ..leases import LOG, LONGEST_WAIT_S, PAUSE_S, Name, Ticket, Time, due_ms, lease_request, renewal_limits
+from ..leases import LOG, Outdated, Ticket, due_ms, lease_request, renewal_limits
 from .client import Client
 from .locks import is_set_within
 
@@ -19,7 +20,7 @@ class Job:
     """A job that this worker has leased. A task renews the lease until `done` or `retry`."""
 
     def __init__(self, client: Client, ticket: Ticket, lease_ms: int) -> None:
-        self.name = ticket.job
+        self.name = ticket.name
         self._client = client
         self._ticket = ticket
         self._lease_ms = lease_ms
@@ -42,20 +43,23 @@ class Job:
 
     async def _finish(self, change: Command, results: Iterable[Iterable[Argument]]) -> list[Any]:
         self._over.set()
+        commands = [tuple(command) for command in results]
         async with self._mutex:
-            with raising_changed(), self._ticket.guarding() as guards:
-                return await self._client._guarded([*guards, change], results)
+            while True:
+                with raising_changed(), contextlib.suppress(Outdated), self._ticket.finishing(change) as first:
+                    return await self._client._guarded(first, commands)
 
     async def _renew(self) -> None:
         limits = renewal_limits(self._client._limits(), self._lease_ms)
         pause_s = self._lease_ms / 3000
         while not self.lost and not self._client.is_closed and not await is_set_within(self._over, pause_s):
-            pause_s = self._lease_ms / 10_000
             async with self._mutex:
-                with contextlib.suppress(HoldfastError, redis.RedisError), self._ticket.guarding() as guards:
-                    extension, since_s = self._ticket.extension()
-                    self._ticket.extended((await self._client._guarded(guards, [extension], limits))[0], since_s)
+                try:
+                    with self._ticket.renewing() as commands:
+                        await self._client._guarded([], commands, limits)
                     pause_s = self._lease_ms / 3000
+                except (Outdated, HoldfastError, redis.RedisError):
+                    pause_s = self._lease_ms / 10_000
 
 
 class Queue:

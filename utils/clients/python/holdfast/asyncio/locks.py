@@ -105,7 +105,7 @@ class Lock(LockBase[Held]):
         self.client = client
 
     async def acquire(self) -> Held:
-        """A wait that is cancelled leaves the line, and holds nothing."""
+        """A wait that is cancelled leaves the line. A grant at that moment is given back, or else ends with its lease."""
         claim = self._claim()
         try:
             await self._await_grant(claim)

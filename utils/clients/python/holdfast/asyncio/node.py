@@ -5,7 +5,7 @@ import contextlib
 import functools
 import math
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Optional
 
 import redis
@@ -13,9 +13,12 @@ from redis.asyncio import Redis
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from ..attempts import CONNECT_S, NO_ANSWER, Address, Limits, connecting, redis_options
+from ..attempts import NO_ANSWER, Address, Limits, connecting, redis_options
 
-Request = Callable[[Redis], Awaitable[Any]]
+Request = Callable[[Redis], Any]  # returns an awaitable
+
+# For how long an attempt waits for the end of its connection. TLS would wait for a node that is silent.
+CLOSE_S = 0.02
 
 
 @functools.cache
@@ -29,15 +32,12 @@ def _marking(base: Any) -> Any:
     return type("Marking", (base,), {"connect": connect})
 
 
-async def _close(connection: Redis) -> None:
+async def _disconnect(connection: Redis, user: "Optional[asyncio.Future[Any]]") -> None:
+    if user is not None:
+        user.cancel()
+        await asyncio.gather(user, return_exceptions=True)
     with contextlib.suppress(*NO_ANSWER):
         await connection.connection_pool.disconnect()
-
-
-async def _end(task: "asyncio.Future[Any]") -> None:
-    task.cancel()
-    task.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
-    await asyncio.wait([task], timeout=CONNECT_S)
 
 
 class Watch:
@@ -65,7 +65,7 @@ class Watch:
             self._answered_s = time.monotonic()
         except (asyncio.TimeoutError, *NO_ANSWER) as error:
             self.failure = error if isinstance(error, redis.RedisError) else redis.TimeoutError("no answer to PING")
-            await _close(self.connection)
+            await _disconnect(self.connection, None)
 
 
 class Node:
@@ -81,6 +81,7 @@ class Node:
         self._idle = [self._connection()]
         self.shapes = self._idle[0].response_callbacks
         self._running: set[asyncio.Future[Any]] = set()
+        self._closing: set[asyncio.Future[None]] = set()
         self._watch: Optional[Watch] = None
 
     def _connection(self) -> Redis:
@@ -97,7 +98,7 @@ class Node:
             connection = self._idle.pop() if self._idle and watch is None else self._connection()
             return await self._run(request, connection, limits, watch)
         except NO_ANSWER:
-            await self._close_idle()  # they are most likely dead, too
+            self._close_idle()  # they are most likely dead, too
             raise
 
     async def _run(self, request: Request, connection: Redis, limits: Limits, watch: Optional[Watch]) -> Any:
@@ -114,8 +115,7 @@ class Node:
             if has_reply and len(self._idle) < self._most_idle:
                 self._idle.append(connection)
             else:
-                await _end(task)
-                await _close(connection)
+                await asyncio.wait([self._close(connection, task)], timeout=CLOSE_S)
 
     async def _await_reply(self, task: "asyncio.Future[Any]", limits: Limits, watch: Optional[Watch]) -> None:
         until_s = time.monotonic() + limits.answer_s + limits.waits_s
@@ -141,13 +141,23 @@ class Node:
             await watch.check()
         return watch
 
-    async def _close_idle(self) -> None:
-        idle, self._idle = self._idle, []
-        await asyncio.gather(*map(_close, idle))
+    def _close(self, connection: Redis, user: "Optional[asyncio.Future[Any]]" = None) -> "asyncio.Future[None]":
+        closing = asyncio.ensure_future(_disconnect(connection, user))
+        self._closing.add(closing)
+        closing.add_done_callback(self._closing.discard)
+        return closing
+
+    def _close_idle(self) -> None:
+        while self._idle:
+            self._close(self._idle.pop())
 
     async def close(self) -> None:
-        await asyncio.gather(*map(_end, self._running))
-        await self._close_idle()
-        watch, self._watch = self._watch, None
-        if watch is not None:
-            await _close(watch.connection)
+        self._most_idle = 0
+        for task in self._running:
+            task.cancel()
+        self._close_idle()
+        if self._watch is not None:
+            self._close(self._watch.connection)
+        while self._running or self._closing:
+            await asyncio.wait([*self._running, *self._closing])
+            await asyncio.sleep(0)  # the attempts close their connections

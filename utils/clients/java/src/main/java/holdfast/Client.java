@@ -176,11 +176,7 @@ public final class Client implements AutoCloseable {
 
   /** Runs all commands in one step, exactly once, and returns their replies. */
   public List<Reply> transaction(List<?>... commands) {
-    try {
-      return guarded(terms.revisions() == null ? List.of() : List.of(terms.revisions()), commands);
-    } catch (JedisDataException error) {
-      throw Nodes.firstWord(error).equals("CHANGED") ? new Changed(error.getMessage(), error) : error;
-    }
+    return guarded(terms.revisions() == null ? List.of() : List.of(terms.revisions()), commands);
   }
 
   /** The same behind commands of this library, whose replies the caller doesn't get. */

@@ -79,7 +79,8 @@ final class Commands {
     all.forEach(command -> send(connection, command));
     List<Object> replies = connection.getMany(all.size());
     if (!(replies.get(replies.size() - 1) instanceof List<?> results)) {
-      throw firstError(replies); // that of a queued command says more than EXECABORT
+      JedisDataException error = firstError(replies); // that of a queued command says more than EXECABORT
+      throw Nodes.firstWord(error).equals("CHANGED") ? new Changed(error.getMessage(), error) : error;
     }
     return results;
   }

@@ -1,10 +1,10 @@
 package holdfast;
 
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import redis.clients.jedis.exceptions.JedisDataException;
 
 /**
@@ -18,19 +18,25 @@ public final class Job {
   private final CountDownLatch over = new CountDownLatch(1);
   private volatile boolean isLost;
 
-  /** A renewal changes these two. */
+  /** For the fields below, which a renewal changes. */
   private final Object mutex = new Object();
 
-  private String ticket;
+  private long ticket;
 
   /** By System.nanoTime. The ticket is one lease after this. */
   private long since = System.nanoTime();
+
+  /** What a renewal in doubt may have added to the ticket. */
+  private long pendingMs;
+
+  /** By a done or retry in doubt. */
+  private boolean mayBeFinished;
 
   Job(Queue queue, Duration lease, List<Reply> leased) {
     this.queue = queue;
     this.lease = lease;
     member = leased.get(0);
-    ticket = leased.get(1).asString();
+    ticket = leased.get(1).asLong();
     Node.THREADS.execute(this::renew);
   }
 
@@ -49,8 +55,7 @@ public final class Job {
    * @throws JobLost if the job is no longer this worker's
    */
   public List<Reply> done(List<?>... results) {
-    over.countDown();
-    return guarded(queue.client, List.of(List.of("ZREM", queue.name, member.asBytes())), results);
+    return finish(List.of("ZREM", queue.name, member.asBytes()), results);
   }
 
   /**
@@ -59,28 +64,48 @@ public final class Job {
    * @throws JobLost if the job is no longer this worker's
    */
   public void retry(Duration delay) {
-    over.countDown();
-    guarded(queue.client, List.of(List.of("ZADD", queue.name, Queue.dueAfter(delay), member.asBytes())));
+    finish(List.of("ZADD", queue.name, Queue.dueAfter(delay), member.asBytes()));
   }
 
   boolean isOver() {
     return over.getCount() == 0;
   }
 
-  private List<Reply> guarded(Client client, List<List<?>> changes, List<?>... commands) {
+  private List<Reply> finish(List<?> change, List<?>... results) {
+    over.countDown();
     synchronized (mutex) {
-      List<List<?>> first = new ArrayList<>(changes);
-      first.add(0, List.of("IFSCORE", queue.name, member.asBytes(), ticket));
       try {
-        return client.guarded(first, commands);
-      } catch (JedisDataException error) {
-        if (!List.of("CHANGED", "WRONGTYPE").contains(Nodes.firstWord(error))) {
-          throw error;
-        }
-        isLost = true;
-        throw new JobLost(name(), error);
+        return guarded(guard -> queue.client.guarded(List.of(guard, change), results));
+      } catch (HoldfastException.Unknown error) {
+        mayBeFinished = true;
+        throw error;
+      } catch (JobLost error) {
+        throw mayBeFinished ? new HoldfastException.Unknown(null, error) : error;
       }
     }
+  }
+
+  private <T> T guarded(Function<List<?>, T> transact) {
+    try {
+      return transact.apply(List.of("IFSCORE", queue.name, member.asBytes(), ticket));
+    } catch (JedisDataException error) {
+      // The results may have guards of their own.
+      if (!error.getMessage().equals("CHANGED " + queue.name)) {
+        throw error;
+      }
+      if (pendingMs > 0) {
+        advance(pendingMs);
+        return guarded(transact);
+      }
+      isLost = true;
+      throw new JobLost(name(), error);
+    }
+  }
+
+  private void advance(long passedMs) {
+    ticket += passedMs;
+    since += passedMs * 1_000_000;
+    pendingMs = 0;
   }
 
   private void renew() {
@@ -101,14 +126,23 @@ public final class Job {
       if (isOver()) {
         return false;
       }
-      long passedMs = (System.nanoTime() - since) / 1_000_000;
       try {
-        ticket = guarded(client, List.of(), List.of("ZINCRBY", queue.name, passedMs, member.asBytes())).get(0).asString();
-        since += passedMs * 1_000_000;
-        return true;
+        return guarded(guard -> extend(client, guard));
       } catch (HoldfastException | JedisDataException error) {
         return false;
       }
     }
+  }
+
+  private boolean extend(Client client, List<?> guard) {
+    long passedMs = pendingMs > 0 ? pendingMs : Math.max((System.nanoTime() - since) / 1_000_000, 1);
+    try {
+      client.guarded(List.of(guard), List.of("ZINCRBY", queue.name, passedMs, member.asBytes()));
+    } catch (HoldfastException.Unknown error) {
+      pendingMs = passedMs;
+      throw error;
+    }
+    advance(passedMs);
+    return true;
   }
 }

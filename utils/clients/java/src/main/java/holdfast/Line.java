@@ -84,8 +84,8 @@ final class Line implements AutoCloseable {
   }
 
   private static void closeQuietly(Socket socket) {
-    try {
-      socket.close();
+    try (socket) {
+      socket.setSoTimeout(Node.CLOSE_MS);
     } catch (IOException error) {
       // It is of no use either way.
     }

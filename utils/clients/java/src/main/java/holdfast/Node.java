@@ -14,7 +14,9 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import org.apache.commons.pool2.PooledObject;
 import redis.clients.jedis.Connection;
+import redis.clients.jedis.ConnectionFactory;
 import redis.clients.jedis.ConnectionPool;
 import redis.clients.jedis.ConnectionPoolConfig;
 import redis.clients.jedis.HostAndPort;
@@ -31,6 +33,9 @@ final class Node implements AutoCloseable {
             thread.setDaemon(true);
             return thread;
           });
+
+  /** Closing a socket with TLS waits for the node, for as long as a read would. */
+  static final int CLOSE_MS = 1;
 
   /** Jedis can't tell whether the node has closed a connection meanwhile, so a wait takes no older one. */
   private static final long LONGEST_IDLE_NANOS = 1_000_000_000;
@@ -53,7 +58,23 @@ final class Node implements AutoCloseable {
     limits.setMaxTotal(-1);
     limits.setMaxIdle(-1);
     limits.setJmxEnabled(false);
-    pool = new ConnectionPool(address, config, limits);
+    pool = new ConnectionPool(new QuickToClose(address, config), limits);
+  }
+
+  private static final class QuickToClose extends ConnectionFactory {
+    QuickToClose(HostAndPort address, JedisClientConfig config) {
+      super(address, config);
+    }
+
+    @Override
+    public void destroyObject(PooledObject<Connection> pooled) throws Exception {
+      try {
+        pooled.getObject().setSoTimeout(CLOSE_MS);
+      } catch (JedisConnectionException error) {
+        // It is closed already.
+      }
+      super.destroyObject(pooled);
+    }
   }
 
   /** Makes one attempt. */
