@@ -237,7 +237,7 @@ def a_script_that_has_given_way_goes_to_the_next_leader():
         wait_for("one node leads both", lambda partition=partition: leads(old, partition))
     # Each comes to the other's partition. The one that has changed nothing gives way.
     spin = "local function spin(ms) for i = 1, ms * 40000 do end end "
-    wins = spin + "redis.call('INCR', KEYS[1]) spin(1000) redis.call('GET', ARGV[1]) spin(9000) return 1"
+    wins = spin + "redis.call('INCR', KEYS[1]) spin(1000) redis.call('GET', ARGV[1]) spin(40000) return 1"
     count = "{%s}count" % a
     gives_way = ("ONCE", "id", "EVAL", spin + "spin(1200) return redis.call('INCR', ARGV[1])", 1, b, count)
     with old.client(timeout=60) as winner, old.client(timeout=60) as giver:

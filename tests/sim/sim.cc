@@ -154,7 +154,7 @@ constexpr MutantRow kMutants[] = {
     {&kGroups, "minority-confirms", Mutant::kMinorityConfirms, 81},
     {&kGroups, "change-not-noted", Mutant::kChangeNotNoted, 2},
     {&kGroups, "parcel-gap-adopted", Mutant::kParcelGapAdopted, 3},
-    {&kGroups, "parcel-gap-untold", Mutant::kParcelGapUntold, 1},
+    {&kGroups, "parcel-gap-untold", Mutant::kParcelGapUntold, 16},
     {&kGroups, "promise-dropped", Mutant::kPromiseDropped, 20},
     {&kGroups, "flap-believed", Mutant::kFlapBelieved, 2},
     {&kGroups, "timeout-deducted", Mutant::kTimeoutDeducted, 26},

@@ -227,6 +227,9 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
     sealed.push_back(owned.emplace_back(std::move(store).value()).get());
   }
   const bool is_sealed = sealed.size() == repartition.parents.size();
+  // A parent that is damaged may have been sealed, and copied in part.
+  const bool may_be_sealed =
+      is_sealed || std::ranges::any_of(repartition.parents, is_damaged, &data::Share::id);
   StoredChange change{is_sealed, is_sealed};
   for (const data::Share& child : repartition.children) {
     if (is_damaged(child.id)) continue;
@@ -235,12 +238,13 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
     const auto stored = ReadStored(store.value().get(), 0, child.id, /*is_child=*/true);
     RETURN_IF_ERROR(stored.status());
     change.is_done |= stored.value().applied.index > 0;
-    if (!is_sealed || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
+    if (!may_be_sealed || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
     // Whatever an earlier run had copied goes.
     store.value().reset();
     RETURN_IF_ERROR(factory->Destroy(path_of(child.id)));
     const Result<std::unique_ptr<storage::Store>> fresh = open(child);
     RETURN_IF_ERROR(fresh.status());
+    if (!is_sealed) continue;
     RETURN_IF_ERROR(
         data::InheritStore(seal, sealed, child, fresh.value().get(), [] { return true; }));
   }

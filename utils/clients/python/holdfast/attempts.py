@@ -117,7 +117,9 @@ class Once:
             needed_s = limits.timeout_s + 2 * (limits.waits_s + limits.answer_s) + KEEP_MARGIN_S
             keep_s = min(max(needed_s, USUAL_KEEP_S), LONGEST_KEEP_S)
         self.keep_s = keep_s
-        self.words: Command = ("ONCE", self.id) + (() if keep_s == USUAL_KEEP_S else ("PX", math.ceil(keep_s * 1000)))
+        self.words: Command = ("ONCE", self.id)
+        if keep_s != USUAL_KEEP_S:
+            self.words += ("PX", math.ceil(keep_s * 1000))
 
     def may_be_left_out(self, error: redis.ResponseError) -> bool:
         """A database in memory has no ONCE. There a request is sent without it, unless the caller has asked for it."""

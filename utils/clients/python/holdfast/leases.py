@@ -57,8 +57,10 @@ class Claim:
         return ("LOCK", self.name, self.owner, self.lease_ms, "XX")
 
     def release(self) -> Command:
-        command = ("UNLOCK", self.name, self.owner)
-        return (*command, "TOKEN", self.token) if self.token else command
+        command: Command = ("UNLOCK", self.name, self.owner)
+        if self.token:
+            command += ("TOKEN", self.token)
+        return command
 
     def next_wait_s(self) -> float:
         """How long the next request may wait. Raises when the time is up."""
@@ -169,9 +171,10 @@ def due_ms(delay_s: float, at: Optional[Time] = None) -> int:
 
 
 def lease_request(queue: str, lease_ms: int, wait_s: float) -> Command:
-    # A timeout of 0 would be for ever.
-    words = (1, queue, "MIN", "DUE", "LEASE", lease_ms)
-    return ("BZMPOP", max(wait_s, 0.001), *words) if wait_s > 0 else ("ZMPOP", *words)
+    words: Command = (1, queue, "MIN", "DUE", "LEASE", lease_ms)
+    if wait_s > 0:
+        return ("BZMPOP", max(wait_s, 0.001), *words)
+    return ("ZMPOP", *words)
 
 
 class Outdated(Exception):
