@@ -110,8 +110,9 @@ void LongRuns::RestartOnAll() {
     one.revision = partition_->Watch(one.db, one.key);
     request.watched.push_back(std::move(one));
   }
+  const int64_t until_ms = host_->clock().MonotonicMs() + host_->config().cluster_retry_timeout_ms;
   auto answer = [partition = partition_, stays = KeepOpen(), done = std::move(ended->done),
-                 watched = request.watched, attempt = caller.attempt,
+                 until_ms, watched = request.watched, attempt = caller.attempt,
                  is_one = !caller.in_transaction](PeerReply reply) mutable {
     if (partition->is_sealed()) watched.clear();  // see PartitionHost::RunMultiPartition
     for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
@@ -121,7 +122,9 @@ void LongRuns::RestartOnAll() {
     if (reply.IsGivenBack()) {
       result.refusal = kNotColocated;
       const bool is_closed = partition->notes().Refuses(attempt);
-      if (is_closed || !partition->ready()) result.repeat = Repeat::kAtNextLeader;
+      // Right after a split the partition may lead before this node's map has it.
+      const bool has_time = partition->host()->clock().MonotonicMs() < until_ms;
+      if (is_closed || has_time || !partition->ready()) result.repeat = Repeat::kAtNextLeader;
     }
     result.executed = is_one ? result.refusal.empty() : reply.executed && reply.error.empty();
     if (is_one) return done(result, {reply.TakeBytes()});
