@@ -1,6 +1,7 @@
 """The Python client of utils/clients and its examples, while leaders are killed: python3
 holdfast_python.py <port> [words]. See common.js for the agreement with tests/clients/run."""
 
+import asyncio
 import contextlib
 import os
 import re
@@ -18,6 +19,7 @@ from common import DEADLINE_S, equal, fails, finish, holds, options, order, othe
 FOLDER = Path(__file__).resolve().parents[2] / "utils/clients/python"
 sys.path[:0] = [str(FOLDER), str(FOLDER / "examples")]
 
+import holdfast.asyncio  # noqa: E402
 import invoices  # noqa: E402
 import jobs  # noqa: E402
 import redis  # noqa: E402
@@ -161,6 +163,29 @@ def locks() -> None:
     fails(TimeoutError, "somebody else", Lock("slots", limit=2, wait_s=0.05, client=client).acquire)
     for slot in slots:
         slot.release()
+    shared = Lock("slots", limit=2, client=client)
+    with contextlib.ExitStack() as stack:
+        outer = stack.enter_context(shared)
+        with shared as inner:
+            stack.close()
+            equal(inner("SET", "by", "inner"), True)
+            fails(LockLost, "is lost", outer, "SET", "by", "outer")
+
+
+def cancelled_waits() -> None:
+    """A wait that is cancelled at any turn of the loop leaves the server."""
+
+    async def cancel_after(turns: int) -> None:
+        async with holdfast.asyncio.Client(ADDRESSES, timeout_s=DEADLINE_S, **options) as waiter:
+            task = asyncio.ensure_future(waiter("BLPOP", "never", 600, waits_s=600))
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
+
+    # Closing a client waits for its connections.
+    for turns in range(1, 20):
+        asyncio.run(asyncio.wait_for(cancel_after(turns), DEADLINE_S))
 
 
 class Counting(threading.Thread):
@@ -244,6 +269,7 @@ refused_transactions()
 in_memory()
 changes()
 locks()
+cancelled_waits()
 examples()
 while_leaders_die()
 holds(client.plain("PING"), "it goes on")

@@ -76,6 +76,19 @@ def a_job_is_kept_and_its_end_stays_in_doubt_when_replies_are_lost(start):
 
 
 @scenario
+def the_guard_of_a_job_is_told_from_those_of_its_results(start):
+    server = Server()
+    program = start([server.port])
+    queue = "q" * 2000  # an error shows only the beginning of a name
+    equal([program(f"add {queue} job 0"), program(f"take {queue} 60000 0")], ["true", "job"])
+    assert "CHANGED" in program(f"done IFSCORE,{queue},other,1 INCR,n").upper()
+    equal(program("job-lost"), "false")
+    with server.client() as c:
+        c("ZINCRBY", queue, 1, "job")
+        equal([program("done INCR,n"), program("job-lost"), c("EXISTS", "n")], ["JobLost", "true", 0])
+
+
+@scenario
 def a_closed_client_renews_no_job(start):
     server = Server()
     first, second = start([server.port]), start([server.port])

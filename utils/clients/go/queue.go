@@ -168,9 +168,7 @@ func (j *Job) finish(ctx context.Context, change []any, results [][]any) ([]*red
 	j.stop()
 	j.mutex.Lock()
 	defer j.mutex.Unlock()
-	replies, err := j.guarded(func(guard []any) ([]*redis.Cmd, error) {
-		return j.queue.client.guarded(ctx, [][]any{guard, change}, results)
-	})
+	replies, err := j.commit(ctx, change, results)
 	j.mayBeFinished = j.mayBeFinished || isUnknown(err)
 	if j.mayBeFinished && errors.Is(err, ErrJobLost) {
 		err = &UnknownError{Err: fmt.Errorf("the job %s is gone, perhaps by an earlier call that got no answer", j.Name)}
@@ -178,17 +176,39 @@ func (j *Job) finish(ctx context.Context, change []any, results [][]any) ([]*red
 	return replies, err
 }
 
-func (j *Job) guarded(transact func(guard []any) ([]*redis.Cmd, error)) ([]*redis.Cmd, error) {
-	replies, err := transact([]any{"IFSCORE", j.queue.name, j.Name, j.ticket})
-	switch {
-	case replyOf(err) != "CHANGED "+j.queue.name: // the results may have guards of their own
+func (j *Job) commit(ctx context.Context, change []any, results [][]any) ([]*redis.Cmd, error) {
+	ticket := j.ticket
+	replies, err := j.queue.client.guarded(ctx, [][]any{j.guard(), change}, results)
+	if firstWord(err) != "CHANGED" {
 		return replies, err
+	}
+	// The results may have guards of their own, so the job's guard is tried alone.
+	if failure := j.guarded(func(guard []any) error {
+		_, err := j.queue.client.guarded(ctx, [][]any{guard}, nil)
+		return err
+	}); failure != nil {
+		return nil, failure
+	}
+	if j.ticket == ticket {
+		return nil, err
+	}
+	return j.commit(ctx, change, results)
+}
+
+func (j *Job) guard() []any { return []any{"IFSCORE", j.queue.name, j.Name, j.ticket} }
+
+// guarded runs a transaction that has no other guard than the job's.
+func (j *Job) guarded(transact func(guard []any) error) error {
+	err := transact(j.guard())
+	switch {
+	case firstWord(err) != "CHANGED":
+		return err
 	case j.pending > 0:
 		j.advance(j.pending)
 		return j.guarded(transact)
 	}
 	j.lose(fmt.Errorf("%w: %s", ErrJobLost, j.Name))
-	return nil, context.Cause(j.ctx)
+	return context.Cause(j.ctx)
 }
 
 func (j *Job) advance(passed time.Duration) {
@@ -215,13 +235,14 @@ func (j *Job) extend() error {
 	j.mutex.Lock()
 	defer j.mutex.Unlock()
 	var passed time.Duration
-	_, err := j.guarded(func(guard []any) ([]*redis.Cmd, error) {
+	err := j.guarded(func(guard []any) error {
 		if passed = j.pending; passed == 0 {
 			passed = max(time.Since(j.since).Truncate(time.Millisecond), time.Millisecond)
 		}
 		extension := []any{"ZINCRBY", j.queue.name, passed.Milliseconds(), j.Name}
 		// Done and Retry end it, and don't wait for it.
-		return j.queue.client.urgent(j.queue.options.Lease).guarded(j.renewals, [][]any{guard}, [][]any{extension})
+		_, err := j.queue.client.urgent(j.queue.options.Lease).guarded(j.renewals, [][]any{guard}, [][]any{extension})
+		return err
 	})
 	if err == nil {
 		j.advance(passed)

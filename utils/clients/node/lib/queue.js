@@ -66,7 +66,7 @@ class Job {
     clearTimeout(this.#timer);
     await this.#renewal;
     try {
-      return await this.#guarded((guard) => this.#client[GUARDED]([guard, change], results));
+      return await this.#commit(change, results);
     } catch (error) {
       this.#mayBeFinished ||= error instanceof Unknown;
       if (!this.#mayBeFinished || !(error instanceof JobLost)) throw error;
@@ -74,12 +74,29 @@ class Job {
     }
   }
 
+  async #commit(change, results) {
+    const ticket = this.#ticket;
+    try {
+      return await this.#client[GUARDED]([this.#guard(), change], results);
+    } catch (error) {
+      if (!(error instanceof Changed)) throw error;
+      // The results may have guards of their own, so the job's guard is tried alone.
+      await this.#guarded((guard) => this.#client[GUARDED]([guard], []));
+      if (this.#ticket === ticket) throw error;
+      return this.#commit(change, results);
+    }
+  }
+
+  #guard() {
+    return ['IFSCORE', this.#queue, this.#member, this.#ticket];
+  }
+
+  // Runs a transaction that has no other guard than the job's.
   async #guarded(transact) {
     try {
-      return await transact(['IFSCORE', this.#queue, this.#member, this.#ticket]);
+      return await transact(this.#guard());
     } catch (error) {
-      // The results may have guards of their own.
-      if (!(error instanceof Changed) || error.message !== `CHANGED ${this.#queue}`) throw error;
+      if (!(error instanceof Changed)) throw error;
       if (this.#pendingMs > 0) {
         this.#advance(this.#pendingMs);
         return this.#guarded(transact);

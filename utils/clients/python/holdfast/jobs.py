@@ -11,7 +11,7 @@ import redis
 from .attempts import LONGEST_WAIT_S, PAUSE_S
 from .client import Client
 from .commands import Argument, Command, Name, Time, raising_changed
-from .errors import HoldfastError
+from .errors import HoldfastError, first_word
 from .leases import LOG, Outdated, Ticket, due_ms, lease_request, renewal_limits
 
 
@@ -44,10 +44,20 @@ class Job:
     def _finish(self, change: Command, results: Iterable[Iterable[Argument]]) -> list[Any]:
         self._over.set()
         commands = [tuple(command) for command in results]
-        with self._mutex, raising_changed():
+        with self._mutex, raising_changed(), self._ticket.finishing():
             while True:
-                with contextlib.suppress(Outdated), self._ticket.finishing(change) as first:
-                    return self._client._guarded(first, commands)
+                try:
+                    return self._client._guarded([self._ticket.guard(), change], commands)
+                except redis.ResponseError as error:
+                    if first_word(error) != "CHANGED" or self._has_ticket():
+                        raise
+
+    def _has_ticket(self) -> bool:
+        """Tries the job's guard alone, since results may have their own. False: a renewal has changed it. Or raises JobLost."""
+        with contextlib.suppress(Outdated), self._ticket.guarding() as guard:
+            self._client._guarded([guard], [])
+            return True
+        return False
 
     def _renew(self) -> None:
         limits = renewal_limits(self._client._limits(), self._lease_ms)

@@ -8,14 +8,16 @@ import secrets
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Iterator
+from types import FrameType
 from typing import Any, Generic, NamedTuple, Optional, TypeVar
 
 import redis
 
 from .attempts import Limits
 from .commands import Command, Name, Time, unix_ms
-from .errors import JobLost, LockLost, NotDone, Unknown, first_word
+from .errors import Changed, JobLost, LockLost, NotDone, Unknown, first_word
 
 HeldT = TypeVar("HeldT")
 
@@ -107,7 +109,7 @@ class Claim:
 
 
 class Block(NamedTuple):
-    frame: object  # of the function with the `with`
+    frame: Optional[FrameType]  # of the function with the `with`
     runner: object  # its task or thread
 
 
@@ -142,7 +144,8 @@ class LockBase(Generic[HeldT]):
             blocks = list(enumerate(block for block, _ in self._entered))
             # A generator may go on in another thread, and an ExitStack leaves in another function than it enters.
             places = [i for i, block in blocks if block.frame is caller.frame]
-            places += [i for i, block in blocks if block.runner == caller.runner]
+            running = [frame for frame, _ in traceback.walk_stack(caller.frame)]
+            places += [i for i, block in blocks if block.runner == caller.runner and block.frame not in running]
             return self._entered.pop(places[0] if places else -1)[1] if self._entered else None
 
 
@@ -204,7 +207,7 @@ class Ticket:
         """Yields the transaction that extends the lease by the time that has passed."""
         passed_ms = self._pending_ms or max(round((time.monotonic() - self._since_s) * 1000), 1)
         try:
-            with self._guarding() as guard:
+            with self.guarding() as guard:
                 yield [guard, ("ZINCRBY", self._queue, passed_ms, self.name)]
         except Unknown:
             self._pending_ms = passed_ms
@@ -212,32 +215,34 @@ class Ticket:
         self._advance(passed_ms)
 
     @contextlib.contextmanager
-    def finishing(self, change: Command) -> Iterator[list[Command]]:
-        """Yields the commands that stand before the results."""
+    def finishing(self) -> Iterator[None]:
+        """Stands around `done` and `retry`."""
         try:
-            with self._guarding() as guard:
-                yield [guard, change]
-        except (Unknown, asyncio.CancelledError, KeyboardInterrupt):
-            self._may_be_finished = True
-            raise
+            yield
         except JobLost as error:
             if not self._may_be_finished:
                 raise
             raise Unknown(f"the job {self.name!r} is gone, perhaps by an earlier call that got no answer") from error
+        except BaseException as error:
+            # A signal's handler may raise anything.
+            self._may_be_finished |= not isinstance(error, (NotDone, Changed, redis.ResponseError, redis.DataError))
+            raise
 
     def _advance(self, passed_ms: int) -> None:
         self._score += passed_ms
         self._since_s += passed_ms / 1000
         self._pending_ms = 0
 
+    def guard(self) -> Command:
+        return ("IFSCORE", self._queue, self.name, self._score)
+
     @contextlib.contextmanager
-    def _guarding(self) -> Iterator[Command]:
+    def guarding(self) -> Iterator[Command]:
+        """Yields the guard of a transaction that has no other one."""
         try:
-            yield ("IFSCORE", self._queue, self.name, self._score)
+            yield self.guard()
         except redis.ResponseError as error:
-            queue = self._queue.decode(errors="replace") if isinstance(self._queue, bytes) else self._queue
-            # The results may have guards of their own.
-            if str(error) != f"CHANGED {queue}":
+            if first_word(error) != "CHANGED":
                 raise
             if self._pending_ms > 0:
                 self._advance(self._pending_ms)

@@ -10,7 +10,7 @@ import redis
 
 from ..attempts import LONGEST_WAIT_S, PAUSE_S
 from ..commands import Argument, Command, Name, Time, raising_changed
-from ..errors import HoldfastError
+from ..errors import HoldfastError, first_word
 from ..leases import LOG, Outdated, Ticket, due_ms, lease_request, renewal_limits
 from .client import Client
 from .locks import is_set_within
@@ -45,9 +45,20 @@ class Job:
         self._over.set()
         commands = [tuple(command) for command in results]
         async with self._mutex:
-            while True:
-                with raising_changed(), contextlib.suppress(Outdated), self._ticket.finishing(change) as first:
-                    return await self._client._guarded(first, commands)
+            with raising_changed(), self._ticket.finishing():
+                while True:
+                    try:
+                        return await self._client._guarded([self._ticket.guard(), change], commands)
+                    except redis.ResponseError as error:
+                        if first_word(error) != "CHANGED" or await self._has_ticket():
+                            raise
+
+    async def _has_ticket(self) -> bool:
+        """Tries the job's guard alone, since results may have their own. False: a renewal has changed it. Or raises JobLost."""
+        with contextlib.suppress(Outdated), self._ticket.guarding() as guard:
+            await self._client._guarded([guard], [])
+            return True
+        return False
 
     async def _renew(self) -> None:
         limits = renewal_limits(self._client._limits(), self._lease_ms)

@@ -32,10 +32,17 @@ def _marking(base: Any) -> Any:
     return type("Marking", (base,), {"connect": connect})
 
 
+async def _cancel(task: "asyncio.Future[Any]") -> None:
+    """Returns when it has ended. redis-py 4 may swallow a cancellation, and would then send its request."""
+    while task.cancel():
+        await asyncio.wait([task], timeout=0.001)
+    if not task.cancelled():
+        task.exception()  # else asyncio logs it
+
+
 async def _disconnect(connection: Redis, user: "Optional[asyncio.Future[Any]]") -> None:
     if user is not None:
-        user.cancel()
-        await asyncio.gather(user, return_exceptions=True)
+        await _cancel(user)
     with contextlib.suppress(*NO_ANSWER):
         await connection.connection_pool.disconnect()
 
@@ -59,9 +66,17 @@ class Watch:
             raise self.failure
 
     async def _ping(self) -> None:
+        # Not asyncio.wait_for, which may swallow the caller's cancellation before Python 3.12.
+        ping = asyncio.ensure_future(self.connection.execute_command("PING"))
         try:
+            await asyncio.wait([ping], timeout=self._answer_s)
+        finally:
+            await _cancel(ping)
+        try:
+            if ping.cancelled():
+                raise redis.TimeoutError("no answer to PING")
             with contextlib.suppress(redis.ResponseError):
-                await asyncio.wait_for(self.connection.execute_command("PING"), self._answer_s)
+                ping.result()
             self._answered_s = time.monotonic()
         except (asyncio.TimeoutError, *NO_ANSWER) as error:
             self.failure = error if isinstance(error, redis.RedisError) else redis.TimeoutError("no answer to PING")
@@ -153,8 +168,7 @@ class Node:
 
     async def close(self) -> None:
         self._most_idle = 0
-        for task in self._running:
-            task.cancel()
+        await asyncio.gather(*map(_cancel, self._running))
         self._close_idle()
         if self._watch is not None:
             self._close(self._watch.connection)

@@ -75,7 +75,7 @@ public final class Job {
     over.countDown();
     synchronized (mutex) {
       try {
-        return guarded(guard -> queue.client.guarded(List.of(guard, change), results));
+        return commit(change, results);
       } catch (HoldfastException.Unknown error) {
         mayBeFinished = true;
         throw error;
@@ -85,14 +85,29 @@ public final class Job {
     }
   }
 
-  private <T> T guarded(Function<List<?>, T> transact) {
+  private List<Reply> commit(List<?> change, List<?>... results) {
+    long tried = ticket;
     try {
-      return transact.apply(List.of("IFSCORE", queue.name, member.asBytes(), ticket));
-    } catch (JedisDataException error) {
-      // The results may have guards of their own.
-      if (!error.getMessage().equals("CHANGED " + queue.name)) {
+      return queue.client.guarded(List.of(guard(), change), results);
+    } catch (Changed error) {
+      // The results may have guards of their own, so the job's guard is tried alone.
+      guarded(guard -> queue.client.guarded(List.of(guard)));
+      if (ticket == tried) {
         throw error;
       }
+      return commit(change, results);
+    }
+  }
+
+  private List<?> guard() {
+    return List.of("IFSCORE", queue.name, member.asBytes(), ticket);
+  }
+
+  /** Runs a transaction that has no other guard than the job's. */
+  private <T> T guarded(Function<List<?>, T> transact) {
+    try {
+      return transact.apply(guard());
+    } catch (Changed error) {
       if (pendingMs > 0) {
         advance(pendingMs);
         return guarded(transact);
