@@ -68,7 +68,7 @@ async function withoutAnswer(client) {
   const muteNode = `127.0.0.1:${mute.address().port}`;
   if (!tls) {
     const limits = { timeoutMs: 300, answerMs: 100 };
-    const alone = connect({ ...limits, password: undefined }, muteNode);
+    const alone = connect({ ...limits, username: undefined, password: undefined }, muteNode);
     const unknown = await throws(alone.call('INCR', 'settled'), Unknown);
     equal(await client.call('INCR', 'settled', { once: unknown.once }), 1);
     alone.close();
