@@ -30,6 +30,11 @@ bool Preconditions::Tags::Add(std::string_view list, bool takes_weak) {
   is_given = true;
   is_any |= list == "*";
   if (list == "*") return true;
+  // Empty elements are ignored. A list of nothing else is refused, since a tag was surely meant.
+  const auto skip_to_tag = [&list](size_t from) {
+    list.remove_prefix(std::min(list.find_first_not_of(", \t", from), list.size()));
+  };
+  skip_to_tag(0);
   do {
     const bool is_weak = list.starts_with("W/");
     if (is_weak) list.remove_prefix(2);
@@ -38,7 +43,7 @@ bool Preconditions::Tags::Add(std::string_view list, bool takes_weak) {
     int64_t revision = 0;
     if ((takes_weak || !is_weak) && ParseInt64(list.substr(1, end - 1), &revision) && revision > 0)
       revisions.push_back(revision);
-    list.remove_prefix(std::min(list.find_first_not_of(", \t", end + 1), list.size()));
+    skip_to_tag(end + 1);
   } while (!list.empty());
   return true;
 }

@@ -8,6 +8,19 @@
 #include "http/answer.h"
 
 namespace holdfast::http {
+namespace {
+
+// Takes scheme and host off a target in the absolute form (RFC 9112, section 3.2.2).
+std::string_view WithoutOrigin(std::string_view target) {
+  for (const std::string_view scheme : {"http://", "https://"}) {
+    if (!EqualsIgnoreCase(target.substr(0, scheme.size()), scheme)) continue;
+    const size_t path = target.find_first_of("/?", scheme.size());
+    return path != std::string_view::npos && target[path] == '/' ? target.substr(path) : "/";
+  }
+  return target;
+}
+
+}  // namespace
 
 std::string_view Request::Query() const {
   const size_t mark = target.find('?');
@@ -63,7 +76,7 @@ bool RequestReader::ReadHead(Response* response) {
   }
   // Also of a refused request, since the answer depends on its method.
   static_cast<net::HttpHead&>(request_) = reader_.head();
-  request_.target = request_.target.substr(0, request_.target.find('#'));
+  request_.target = WithoutOrigin(request_.target.substr(0, request_.target.find('#')));
   request_.path = Unescaped(request_.target.substr(0, request_.target.find('?')));
   return reader_.has_head() || Refuse(response);
 }

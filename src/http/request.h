@@ -14,7 +14,7 @@
 
 namespace holdfast::http {
 
-// Its `target` is without a fragment.
+// Its `target` is without scheme, host and fragment.
 struct Request : net::HttpHead {
   std::string path;  // "/get/a b"
 

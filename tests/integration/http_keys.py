@@ -53,8 +53,24 @@ def preconditions():
         for headers in ({"If_None_Match": "*"}, {"If_None_Match": first}, {"If_Match": f"W/{first}"}, {"If_Match": '"1"'}, {"If_Match": first, "If_None_Match": first}):
             equal(kv(method, "k", **headers), 412, f"{method} {headers}")
     equal(kv("PUT", "k?px=900000", b"2", If_Match=f'"1", {first}'), 204)
+    equal([kv("GET", "k", If_None_Match=tags) for tags in (f", {kv.tag}", f'"1",, {kv.tag} ,', ', "1"', ",")], [304, 304, 200, 400])
     equal((kv("GET", "k", If_Match=first), kv("PUT", "k", b"3", If_Match="*")), (412, 204))
     equal((kv("DELETE", "k", If_Match=kv.tag), kv("DELETE", "k", If_Match=first)), (204, 404))
+
+
+@test
+def a_target_may_have_scheme_and_host():
+    server = RestServer()
+    connection = http.client.HTTPConnection("127.0.0.1", server.http_port, timeout=120)
+
+    def ask(method: str, target: str, body=None) -> tuple[int, bytes]:
+        connection.request(method, target, body, server.headers())
+        answer = connection.getresponse()
+        return answer.status, answer.read()
+
+    equal(ask("PUT", "http://holdfast:7380/kv/a/b?db=2", b"1")[0], 201)
+    equal([ask("GET", "HTTPS://[::1]/kv/a/b?db=2"), ask("GET", "http://holdfast/echo/http:")], [(200, b"1"), (200, b'{"result":"http:"}')])
+    equal([ask("GET", "http://holdfast"), ask("GET", "http://holdfast?/kv/a")], [ask("GET", "/")] * 2)
 
 
 @test
