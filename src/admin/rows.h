@@ -29,6 +29,7 @@ Rows ClusterSlotRows();     // cluster/cluster_slots.cc
 Rows ClusterUserRows();     // cluster/cluster_users.cc
 Rows ClusterCheckRows();    // cluster/cluster_check.cc
 Rows ClusterStatsRows();    // cluster/cluster_stats.cc
+Rows MayStopRows();         // cluster/may_stop.cc
 Rows ReadyRows();           // cluster/ready.cc
 Rows ReplicaofRows();       // cluster/replicaof.cc
 Rows ReplicationRows();     // cluster/replication.cc

@@ -113,5 +113,7 @@ inline constexpr uint16_t kProtocolWithNoEvict = 7;
 // ZMPOP … LEASE and IFSCORE. An older leader couldn't acknowledge a job that a newer one has
 // leased.
 inline constexpr uint16_t kProtocolWithLeasedJobs = 7;
+// Leaders take CLUSTER CANSPARE.
+inline constexpr uint16_t kProtocolWithMayStop = 7;
 
 }  // namespace holdfast

@@ -452,6 +452,8 @@ constexpr std::string_view kClusterHelp[] = {
     "    Compute which slot the key belongs to.",
     "LINKS",
     "    Describe the connections between this node and the others.",
+    "MAYSTOP",
+    "    Answer OK if every group would keep its majority without this node.",
     "MERGE <partition>",
     "    Give the partition the slots and keys of the next one.",
     "MOVE <partition> [<from-node-id> <to-node-id>]",

@@ -1,0 +1,189 @@
+// CLUSTER MAYSTOP: whether every group would keep its majority without this node.
+//
+// Each group's leader is asked. It counts the other voters that answer it, and have its log as of
+// the first question. So a voter that catches up, or whose disk hangs, doesn't count. A voter
+// under load is always a little behind, and is given a moment.
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "admin/cluster/node_errors.h"
+#include "admin/deferred.h"
+#include "admin/rows.h"
+#include "admin/services.h"
+#include "base/protocol.h"
+#include "cluster/cluster.h"
+#include "dispatch/partition_askers.h"
+#include "raft/quorum.h"
+#include "request/errors.h"
+
+namespace holdfast::commands {
+namespace {
+
+constexpr uint64_t kMayStopWaitMs = 1000;
+constexpr uint64_t kMayStopAskAgainMs = 50;
+
+// Asks all leaders at once, and again while they say no. Client's core only.
+class StopQuestion final : public std::enable_shared_from_this<StopQuestion> {
+ public:
+  explicit StopQuestion(std::shared_ptr<Deferred> deferred)
+      : deferred_(std::move(deferred)), home_(deferred_->home()), askers_(&home_) {}
+
+  void Begin(const std::vector<engine::SlotMap::Row>& groups) {
+    for (const engine::SlotMap::Row& row : groups) {
+      const bool is_meta = row.id == home_.engine().map().meta().id;
+      const std::string name = is_meta ? "the group meta" : fmt::format("partition {}", row.number);
+      doubts_[row.id] = {name, "CLUSTERDOWN " + name + " has no leader that answers"};
+    }
+    home_.RunAfter(kMayStopWaitMs, [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->Answer();
+    });
+    for (const engine::SlotMap::Row& row : groups) Ask(row.id, 0);
+  }
+
+ private:
+  struct Doubt {
+    std::string group;  // its name in errors
+    std::string error;
+  };
+
+  void Ask(uint32_t group, int64_t index) {
+    if (deferred_ == nullptr) return;
+    const std::string node = cluster::FormatId(home_.engine().identity().node_id);
+    askers_.Of(group).Call(
+        {"cluster", "canspare", std::to_string(group), node, std::to_string(index)},
+        [self = shared_from_this(), group](const resp::Reply& reply) {
+          // Later: the client that has brought the reply goes away with this object.
+          self->home_.RunAfter(0, [self, group, reply] { self->Take(group, reply); });
+        });
+  }
+
+  void Take(uint32_t group, const resp::Reply& reply) {
+    Doubt& doubt = doubts_.at(group);
+    int64_t index = 0;
+    if (reply.elements.size() != 2) {
+      doubt.error = "TRYAGAIN the leader of " + doubt.group + " can't tell now: " + reply.string;
+    } else if (reply.elements[1].string.empty()) {
+      doubts_.erase(group);
+      if (doubts_.empty()) Answer();
+      return;
+    } else {
+      index = reply.elements[0].integer;
+      doubt.error = "NOQUORUM " + doubt.group + " " + reply.elements[1].string;
+    }
+    home_.RunAfter(kMayStopAskAgainMs,
+                   [self = shared_from_this(), group, index] { self->Ask(group, index); });
+  }
+
+  // Only the first call counts.
+  void Answer() {
+    const std::shared_ptr<Deferred> deferred = std::exchange(deferred_, nullptr);
+    if (deferred == nullptr) return;
+    doubts_.empty() ? deferred->FinishOk() : deferred->FinishError(doubts_.begin()->second.error);
+  }
+
+  std::shared_ptr<Deferred> deferred_;  // null once it is answered
+  engine::Core& home_;
+  engine::PartitionAskers askers_;
+  std::map<uint32_t, Doubt> doubts_;  // the groups whose leaders haven't agreed, by id
+};
+
+void ClusterMaystop(engine::SessionContext& ctx) {
+  const engine::Engine& engine = ctx.core.engine();
+  if (ctx.core.redirect_after_removal) return ctx.reply.Ok();
+  if (!engine.in_cluster()) return ctx.Error("NOQUORUM this node is alone, and has the only copy");
+  if (!ctx.core.AllRead(kProtocolWithMayStop)) {
+    return ctx.Error(
+        "ERR a node of the cluster runs an older version, which can't tell: see CLUSTER NODES");
+  }
+  const cluster::View& view = ServicesOf(engine).cluster->view(ctx.core);
+  std::vector<engine::SlotMap::Row> groups;
+  for (const engine::SlotMap::Row& row : engine.map().groups()) {
+    // A partition that other nodes have lost is no reason to keep this one.
+    const cluster::PartitionRecord& record = view.RecordOf(row.id);
+    const bool is_elsewhere = !record.voters.empty() && !record.Has(engine.identity().node_id);
+    if (!is_elsewhere || engine.LeaderOf(row.id) != raft::kNoNode) groups.push_back(row);
+  }
+  std::make_shared<StopQuestion>(Deferred::Make(ctx))->Begin(groups);
+}
+
+// Why the leader can't count on this voter for the entry `index`; empty: it can.
+std::string_view WhyVoterFails(const engine::Core& core, const raft::Group& group,
+                               raft::NodeId voter, uint64_t index) {
+  const cluster::Cluster& all = *ServicesOf(core).cluster;
+  if (all.IsEnding(core, voter)) return "is stopping";
+  // It confirms writes only until its ballast is used up.
+  const auto& reports = all.view(core).plans.reports;
+  if (reports.contains(voter) && reports.at(voter).room == 0) return "has a full disk";
+  const std::optional<raft::PeerStatus> status = group.StatusOf(voter);
+  if (!status.has_value()) return {};  // the leader itself
+  if (!status->active || !core.Reaches(voter)) return "doesn't answer";
+  return status->snapshot || status->match < index ? "is behind" : "";
+}
+
+// Why these voters have no majority without `node`; empty: they have, or it isn't among them.
+std::string WhyNeeded(const engine::Core& core, const raft::Group& group,
+                      const std::vector<raft::NodeId>& voters, raft::NodeId node, uint64_t index) {
+  if (!cluster::Contains(voters, node)) return {};
+  size_t left = 0;
+  std::string faults;
+  for (const raft::NodeId voter : voters) {
+    if (voter == node) continue;
+    const std::string_view fault = WhyVoterFails(core, group, voter, index);
+    if (fault.empty()) {
+      ++left;
+    } else {
+      faults += fmt::format("; node {} {}", cluster::FormatId(voter), fault);
+    }
+  }
+  const size_t needed = raft::MajorityOf(voters.size());
+  if (left >= needed) return {};
+  return fmt::format("needs {} of its {} voters, and would have {} without this node{}", needed,
+                     voters.size(), left, faults);
+}
+
+// CLUSTER CANSPARE partition node-id index. The index 0 stands for the end of the log. The reply
+// has the index, and the reason why the node is needed, or an empty one.
+void ClusterCanspare(engine::ExecContext& ctx) {
+  raft::NodeId node;
+  int64_t asked;
+  if (!cluster::ParseId(ctx.args[3], &node)) return ctx.Error(kBadId);
+  if (!ctx.ParseInt(4, &asked)) return;
+  // This command runs on its partition's own thread, never under a core lock.
+  engine::CoreState& state = *ctx.partition().host()->core();
+  const engine::Core& core = state.engine().core(state.number());
+  const raft::Group& group = ctx.partition().replica()->group();
+  const uint64_t index =
+      asked > 0 ? std::min(static_cast<uint64_t>(asked), group.last_index()) : group.last_index();
+  std::string reason = WhyNeeded(core, group, group.membership().voters, node, index);
+  if (reason.empty()) reason = WhyNeeded(core, group, group.membership().outgoing, node, index);
+  ctx.reply.Array(2);
+  ctx.reply.Integer(static_cast<int64_t>(index));
+  ctx.reply.Bulk(reason);
+}
+
+constexpr Row kMayStopRows[] = {
+    Row("cluster|maystop", ClusterMaystop, 2, kAdmin | kNoscript | kNoMulti | kAllowBusy, "0.5.0",
+        "", "Says whether every group would keep its majority without this node",
+        "O(N) for N partitions")
+        .Tips("nondeterministic_output"),
+    Row("cluster|canspare", ClusterCanspare, 5,
+        kAdmin | kNoscript | kNoMulti | kAllowBusy | kInternal, "0.5.0", "partition node-id index",
+        "Says whether a group has a majority without a node; CLUSTER MAYSTOP asks this",
+        "O(N) for N voters")
+        .RunsOn(Route::kPartition),
+};
+
+}  // namespace
+
+Rows MayStopRows() { return kMayStopRows; }
+
+}  // namespace holdfast::commands
