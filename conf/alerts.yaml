@@ -17,6 +17,24 @@ groups:
           summary: "{{ $labels.instance }} doesn't answer"
           description: "While a majority of the nodes works, clients are served. One more that fails may end that."
 
+      # A pod that is pending or deleted has no address, and so no `up`.
+      - alert: HoldfastNodeUnreachable
+        expr: max by (job) (holdfast_cluster_unreachable_nodes) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A node of {{ $labels.job }} is gone, or cut off from the others"
+          description: "CLUSTER NODES shows it with the flag fail?. Start it, or remove it if it has been replaced."
+
+      # It ends after a day, also if the cluster was removed on purpose.
+      - alert: HoldfastAllNodesGone
+        expr: count by (job) (max_over_time(up{job=~".*holdfast.*"}[1d])) unless count by (job) (up)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no node of {{ $labels.job }} any more"
+          description: "If the cluster is meant to run, look for pods that are pending or deleted."
+
       - alert: HoldfastNoLeader
         expr: holdfast_server_has_leader == 0
         for: 1m
@@ -138,6 +156,38 @@ groups:
         annotations:
           summary: "The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
           description: "Look at what the job that runs holdfast --backup has printed."
+
+      # Where Holdfast is to make no backups, give its targets the label backups: none.
+      - alert: HoldfastNoBackup
+        expr: >
+          max by (job) (max_over_time(holdfast_backup_last_timestamp_seconds{backups!="none"}[1h])) == 0
+          unless max by (job) (max_over_time(holdfast_backup_last_timestamp_seconds[7d])) > 0
+        for: 2d
+        labels: {severity: warning}
+        annotations:
+          summary: "No backup of {{ $labels.job }} has succeeded"
+          description: "Look at what the job that runs holdfast --backup has printed, or set one up."
+
+      # A node doesn't learn that the upload of its backup has failed. Needs the chart, and kube-state-metrics.
+      - alert: HoldfastBackupJobFails
+        expr: >
+          time() - max by (namespace, cronjob) (kube_cronjob_status_last_successful_time or kube_cronjob_created) > 2 * 86400
+          and on (namespace, cronjob) label_replace(holdfast_backup_last_timestamp_seconds, "cronjob", "$1", "backups", "(.+)")
+        labels: {severity: warning}
+        annotations:
+          summary: "The CronJob {{ $labels.cronjob }} in {{ $labels.namespace }} hasn't succeeded for {{ $value | humanizeDuration }}"
+          description: "Read the log of its last pod."
+
+      # Not before the last fifth of its lifetime, since a short-lived one is always near its end.
+      - alert: HoldfastCertificateExpires
+        expr: >
+          (holdfast_tls_certificate_expiry_timestamp_seconds > 0) - time() < clamp_max(
+          (holdfast_tls_certificate_expiry_timestamp_seconds - holdfast_tls_certificate_start_timestamp_seconds) / 5, 14 * 86400)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }}, or of its CA, {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}"
+          description: "Renew it. If that has been done, the node's log says why it doesn't use the new files."
 
       # As the console's red and orange. A cache that evicts is as full as it should be.
       - alert: HoldfastWritesRefused

@@ -94,8 +94,8 @@ etcd-max-txn-ops: 128
 tls-port: 0
 
 # The file with the node's certificate (PEM), followed by those between it and the CA's. Setting it
-# or any other of these options, to the same value as well, and SIGHUP have all files read anew;
-# connections that are open stay as they are. (CONFIG SET)
+# or any other of these options, to the same value as well, and SIGHUP have all files read anew, and
+# so does tls-auto-reload-interval; connections that are open stay as they are. (CONFIG SET)
 tls-cert-file: ""
 
 # The file with its private key. (CONFIG SET)
@@ -156,6 +156,10 @@ tls-session-cache-size: 20480
 
 # For how long they may be resumed. (seconds; CONFIG SET)
 tls-session-cache-timeout: 300
+
+# How often the server looks whether the files of certificates and keys have changed, and then reads
+# them again; 0: never. (seconds; CONFIG SET)
+tls-auto-reload-interval: 2
 
 # --- Access control ---
 

@@ -142,6 +142,7 @@ struct Config {
   bool tls_session_caching = false;
   int64_t tls_session_cache_size = 0;
   int64_t tls_session_cache_timeout_s = 0;
+  int64_t tls_auto_reload_interval_s = 0;
 
   // Access control
   bool protected_mode = true;

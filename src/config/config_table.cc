@@ -148,7 +148,8 @@ constexpr Option kOptions[] = {
      .default_value = "",
      .meaning = "The file with the node's certificate (PEM), followed by those between it and the "
                 "CA's. Setting it or any other of these options, to the same value as well, and "
-                "SIGHUP have all files read anew; connections that are open stay as they are.",
+                "SIGHUP have all files read anew, and so does tls-auto-reload-interval; connections "
+                "that are open stay as they are.",
      .flags = kRuntime | kTls, .field = &Config::tls_cert_file},
     {.section = kEncryption, .name = "tls-key-file", .type = OptionType::kString,
      .default_value = "",
@@ -228,6 +229,11 @@ constexpr Option kOptions[] = {
      .default_value = "300", .unit = "seconds",
      .meaning = "For how long they may be resumed.",
      .flags = kRuntime | kTls, .max = kIntMax, .field = &Config::tls_session_cache_timeout_s},
+    {.section = kEncryption, .name = "tls-auto-reload-interval", .type = OptionType::kInteger,
+     .default_value = "2", .unit = "seconds",
+     .meaning = "How often the server looks whether the files of certificates and keys have "
+                "changed, and then reads them again; 0: never.",
+     .flags = kRuntime | kTls, .max = kIntMax, .field = &Config::tls_auto_reload_interval_s},
 
     {.section = kAccess, .name = "protected-mode", .type = OptionType::kBool,
      .default_value = "yes",

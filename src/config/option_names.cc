@@ -83,7 +83,6 @@ constexpr Absent kAbsent[] = {
     {"log-timestamp-format", "times in the log are in ISO 8601"},
     {"hide-user-data-from-log", "nothing in the log is hidden: restrict who reads it"},
     {"availability-zone", "use zone, which also decides where the copies are"},
-    {"tls-auto-reload-interval", "send SIGHUP when certificates have changed"},
     {"import-mode", "keys expire and are evicted during an import, too", "no"}};
 
 // What people bring along from an etcd, as flags or in its file.

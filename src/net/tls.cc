@@ -320,6 +320,8 @@ void TlsStream::Shutdown() {
   failure_ = EPIPE;
 }
 
+bool TlsStream::has_peer_certificate() const { return SSL_get0_peer_certificate(ssl_) != nullptr; }
+
 std::string TlsStream::Describe() const {
   return std::string(SSL_get_version(ssl_)) + " " + SSL_get_cipher_name(ssl_);
 }

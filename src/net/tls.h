@@ -79,8 +79,14 @@ struct TlsOptions {
   int64_t session_cache_timeout_s = 300;
   // This node dials other nodes and accepts them, which needs a CA.
   bool peers = false;
-  // For DialItself.
-  bool dials_itself = false;
+  // How often the files are to be compared with those that were read; 0: never.
+  int64_t reload_interval_s = 0;
+};
+
+// When a certificate begins and ends to be valid, in Unix time.
+struct TlsValidity {
+  int64_t from_s = 0;
+  int64_t until_s = 0;
 };
 
 // The end of one encrypted connection. One thread at a time, which may change between calls.
@@ -132,6 +138,8 @@ class TlsStream {
   // Says goodbye as well as that goes without waiting. Nothing is written or read afterwards.
   void Shutdown();
 
+  // Whether the peer has shown a certificate, even if the connection has failed since.
+  bool has_peer_certificate() const;
   // Why it failed, for a log: OpenSSL's words, or the system's. Empty: it didn't.
   const std::string& error() const { return error_; }
   // "TLSv1.3 TLS_AES_256_GCM_SHA384"; after the handshake.
@@ -229,9 +237,9 @@ class TlsContext {
   // The certificate's address or name doesn't matter: transport/hello.h finds out which node it is.
   std::unique_ptr<TlsStream> AcceptPeer() const;
   std::unique_ptr<TlsStream> DialPeer() const;
-  // A health check dials the server of these options. It shows the server's certificate, and looks
-  // at none, because it tells no secrets. REQUIRES: options.dials_itself.
-  std::unique_ptr<TlsStream> DialItself() const;
+  // A health check dials the server of these options. It shows the server's certificate, if the
+  // options name one, and looks at none, because it tells no secrets. Blocks on the disk.
+  static Result<std::unique_ptr<TlsStream>> DialItself(const TlsOptions& options);
   // For a server that isn't one of ours, such as a hosted Redis. It has to show a certificate for
   // `host`, a name or an address, that the options' CA or one that this machine trusts has signed.
   // It is shown the options' certificate, if there is one. Reads the files; blocks on the disk.
@@ -239,13 +247,26 @@ class TlsContext {
                                                        const std::string& host,
                                                        ServerTrust trust = {});
 
+  // Of the certificate that expires first: among this node's own, and those that have signed them.
+  TlsValidity validity() const { return validity_; }
+  int64_t reload_interval_s() const { return reload_interval_s_; }
+  // A text that changes when one of the files is written or replaced, also behind a link. Empty:
+  // one of them is a pipe, which can't be read again. Blocks on the disk.
+  std::string StampFiles() const;
+  // That text, just before the files were read.
+  const std::string& stamp() const { return stamp_; }
+
  private:
   TlsContext() = default;
   static std::unique_ptr<TlsStream> Stream(ssl_ctx_st* context, bool accepts, int verify);
 
   ssl_ctx_st* server_ = nullptr;
-  ssl_ctx_st* client_ = nullptr;  // null unless options.peers or dials_itself
+  ssl_ctx_st* client_ = nullptr;  // null unless options.peers
   int client_verify_ = 0;         // what clients have to show, in OpenSSL's flags
+  TlsValidity validity_;
+  int64_t reload_interval_s_ = 0;
+  std::vector<std::string> files_;  // empty names are options that aren't given
+  std::string stamp_;
 };
 
 // The context in use. Any thread.

@@ -5,9 +5,11 @@
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
+#include <spdlog/fmt/fmt.h>
 #include <sys/stat.h>
 
 #include <cstring>
+#include <ctime>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -87,6 +89,45 @@ Status UseCertificate(SSL_CTX* context, std::string_view prefix, const std::stri
   return Status::Ok();
 }
 
+// The certificate for dialing, if the options have one.
+Status UseClientCertificate(SSL_CTX* context, const TlsOptions& options) {
+  if (!options.client_cert_file.empty()) {
+    return UseCertificate(context, "tls-client-", options.client_cert_file, options.client_key_file,
+                          options.client_key_file_pass);
+  }
+  if (options.cert_file.empty()) return Status::Ok();
+  return UseCertificate(context, "tls-", options.cert_file, options.key_file,
+                        options.key_file_pass);
+}
+
+int64_t UnixSeconds(const ASN1_TIME* time) {
+  std::tm parts{};
+  return ASN1_TIME_to_tm(time, &parts) == 1 ? ::timegm(&parts) : 0;
+}
+
+// Lowers `first` to the context's certificate, and to those that have signed it. Other CAs of the
+// file don't count, since a bundle may keep expired ones.
+void FindFirstExpiry(SSL_CTX* context, TlsValidity* first) {
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(context, &intermediates);
+  X509_STORE_CTX* const path = X509_STORE_CTX_new();
+  CHECK_MSG(
+      path != nullptr && X509_STORE_CTX_init(path, SSL_CTX_get_cert_store(context),
+                                             SSL_CTX_get0_certificate(context), intermediates) == 1,
+      "OpenSSL has no memory for a chain of certificates");
+  // One that fails leaves the chain as far as it was found.
+  (void)X509_verify_cert(path);
+  ERR_clear_error();
+  const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(path);
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    const X509* const certificate = sk_X509_value(chain, i);
+    const int64_t until_s = UnixSeconds(X509_get0_notAfter(certificate));
+    if (first->until_s != 0 && first->until_s <= until_s) continue;
+    *first = {.from_s = UnixSeconds(X509_get0_notBefore(certificate)), .until_s = until_s};
+  }
+  X509_STORE_CTX_free(path);
+}
+
 Status UseAuthorities(SSL_CTX* context, const TlsOptions& options) {
   if (!options.ca_cert_file.empty() &&
       SSL_CTX_load_verify_file(context, options.ca_cert_file.c_str()) != 1) {
@@ -94,7 +135,7 @@ Status UseAuthorities(SSL_CTX* context, const TlsOptions& options) {
   }
   if (options.ca_cert_dir.empty()) return Status::Ok();
   // OpenSSL looks into it only when a certificate has to be verified.
-  struct stat found {};
+  struct stat found{};
   if (stat(options.ca_cert_dir.c_str(), &found) != 0 || !S_ISDIR(found.st_mode)) {
     return Status::InvalidArgument("tls-ca-cert-dir: " + options.ca_cert_dir +
                                    ": there is no such directory");
@@ -194,11 +235,17 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::Build(const TlsOptions& op
         "tls-auth-clients is no");
   }
   const std::shared_ptr<TlsContext> made(new TlsContext);
+  made->reload_interval_s_ = options.reload_interval_s;
+  made->files_ = {options.cert_file,       options.key_file,       options.client_cert_file,
+                  options.client_key_file, options.dh_params_file, options.ca_cert_file,
+                  options.ca_cert_dir};
+  made->stamp_ = made->StampFiles();
   Result<ContextPtr> server = NewContext(options);
   if (!server.ok()) return server.status();
   SSL_CTX* const context = server.value().get();
   RETURN_IF_ERROR(
       UseCertificate(context, "tls-", options.cert_file, options.key_file, options.key_file_pass));
+  FindFirstExpiry(context, &made->validity_);
   RETURN_IF_ERROR(UseDhParams(context, options.dh_params_file));
   if (options.prefer_server_ciphers) {
     SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -209,20 +256,33 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::Build(const TlsOptions& op
                          : options.auth_clients == TlsAuth::kOptional
                              ? SSL_VERIFY_PEER
                              : SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-  if (options.peers || options.dials_itself) {
+  if (options.peers) {
     Result<ContextPtr> client = NewContext(options);
     if (!client.ok()) return client.status();
     SSL_CTX* const dials = client.value().get();
     SSL_CTX_set_session_cache_mode(dials, SSL_SESS_CACHE_OFF);
-    RETURN_IF_ERROR(options.client_cert_file.empty()
-                        ? UseCertificate(dials, "tls-", options.cert_file, options.key_file,
-                                         options.key_file_pass)
-                        : UseCertificate(dials, "tls-client-", options.client_cert_file,
-                                         options.client_key_file, options.client_key_file_pass));
+    RETURN_IF_ERROR(UseClientCertificate(dials, options));
+    FindFirstExpiry(dials, &made->validity_);
     made->client_ = client.value().release();
   }
   made->server_ = server.value().release();
   return std::shared_ptr<const TlsContext>(made);
+}
+
+std::string TlsContext::StampFiles() const {
+  std::string stamp;
+  for (const std::string& file : files_) {
+    if (file.empty()) continue;
+    struct stat found{};  // zeros for one that is missing
+    if (stat(file.c_str(), &found) == 0 && !S_ISREG(found.st_mode) && !S_ISDIR(found.st_mode)) {
+      return {};
+    }
+    // Not the time of the last change of status: a kubelet sets the same owner again and again.
+    stamp += fmt::format("{} {} {} {}.{} {} {} {}\n", found.st_dev, found.st_ino, found.st_size,
+                         found.st_mtim.tv_sec, found.st_mtim.tv_nsec, found.st_mode, found.st_uid,
+                         found.st_gid);
+  }
+  return stamp;
 }
 
 TlsContext::~TlsContext() {
@@ -266,9 +326,11 @@ std::unique_ptr<TlsStream> TlsContext::DialPeer() const {
   return Stream(client_, false, SSL_VERIFY_PEER);
 }
 
-std::unique_ptr<TlsStream> TlsContext::DialItself() const {
-  CHECK(client_ != nullptr);
-  return Stream(client_, false, SSL_VERIFY_NONE);
+Result<std::unique_ptr<TlsStream>> TlsContext::DialItself(const TlsOptions& options) {
+  const Result<ContextPtr> made = NewContext(options);
+  RETURN_IF_ERROR(made.status());
+  RETURN_IF_ERROR(UseClientCertificate(made.value().get(), options));
+  return Stream(made.value().get(), false, SSL_VERIFY_NONE);  // holds the context
 }
 
 Result<std::unique_ptr<TlsStream>> TlsContext::DialServer(const TlsOptions& options,
@@ -279,13 +341,7 @@ Result<std::unique_ptr<TlsStream>> TlsContext::DialServer(const TlsOptions& opti
   SSL_CTX* const context = made.value().get();
   if (!trust.own_ca_only) SSL_CTX_set_default_verify_paths(context);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-  if (!options.client_cert_file.empty()) {
-    RETURN_IF_ERROR(UseCertificate(context, "tls-client-", options.client_cert_file,
-                                   options.client_key_file, options.client_key_file_pass));
-  } else if (!options.cert_file.empty()) {
-    RETURN_IF_ERROR(UseCertificate(context, "tls-", options.cert_file, options.key_file,
-                                   options.key_file_pass));
-  }
+  RETURN_IF_ERROR(UseClientCertificate(context, options));
   std::unique_ptr<TlsStream> stream = Stream(context, false, SSL_VERIFY_PEER);  // holds the context
   if (trust.common_name) {
     SSL_set_hostflags(stream->ssl_, X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT);

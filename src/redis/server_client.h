@@ -79,6 +79,11 @@ class ServerClient final : public net::ConnectionHandler {
   const Status& status() const { return status_; }
   const std::string& address() const { return address_; }
   bool has_connected() const { return connection_ != nullptr; }
+  // Whether the server has shown its certificate, and has closed the connection since.
+  bool was_closed_by_tls_peer() const {
+    return has_connected() && connection_->closing() && connection_->tls() != nullptr &&
+           connection_->tls()->has_peer_certificate();
+  }
   // Flushed bytes that the server hasn't read.
   size_t pending_bytes() const { return has_connected() ? connection_->pending_bytes() : 0; }
 

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
+
+#include "base/clock.h"
 
 namespace holdfast::server {
 namespace {
@@ -62,19 +65,40 @@ net::TlsOptions TlsOptionsOf(const engine::Config& config) {
   options.session_caching = config.tls_session_caching;
   options.session_cache_size = config.tls_session_cache_size;
   options.session_cache_timeout_s = config.tls_session_cache_timeout_s;
+  options.reload_interval_s = config.tls_auto_reload_interval_s;
   return options;
 }
 
-Result<std::shared_ptr<const net::TlsContext>> ReadCertificates(const engine::Config& config,
-                                                                bool dials_itself) {
+Result<std::shared_ptr<const net::TlsContext>> ReadCertificates(const engine::Config& config) {
   if (!config.UsesTls()) return std::shared_ptr<const net::TlsContext>();
   if (const std::string missing = MissingFiles(config); !missing.empty()) {
     return Status::InvalidArgument(missing);
   }
   net::TlsOptions options = TlsOptionsOf(config);
   options.peers = config.tls_cluster || config.tls_replication;
-  options.dials_itself = dials_itself;
   return net::TlsContext::Build(options);
+}
+
+Status CheckSuccessor(const net::TlsContext& in_use, const net::TlsContext& next) {
+  const int64_t now_s = SystemClock()->WallMs() / 1000;
+  const auto is_valid = [now_s](net::TlsValidity validity) {
+    return validity.from_s <= now_s && now_s <= validity.until_s;
+  };
+  if (is_valid(next.validity()) || !is_valid(in_use.validity())) return Status::Ok();
+  return Status::InvalidArgument(now_s < next.validity().from_s ? "a new one isn't valid yet"
+                                                                : "a new one has expired");
+}
+
+bool CertificateWatch::IsReloadDue(const net::TlsContext& in_use) {
+  if (in_use.reload_interval_s() == 0) return false;
+  ++since_look_s_;
+  if (changed_.empty() && since_look_s_ < in_use.reload_interval_s()) return false;
+  since_look_s_ = 0;
+  std::string stamp = in_use.StampFiles();
+  if (stamp == in_use.stamp()) stamp.clear();
+  changed_for_s_ = stamp == changed_ ? changed_for_s_ + 1 : 0;
+  changed_ = std::move(stamp);
+  return !changed_.empty() && changed_for_s_ % kRetrySeconds == 1;
 }
 
 }  // namespace holdfast::server

@@ -46,7 +46,7 @@ constexpr std::string_view kEvictionOptions[] = {"maxmemory", "memory-databases"
 
 constexpr int64_t kLearnUsersMs = 2000;
 constexpr uint64_t kAwaitTickMs = 20;
-constexpr uint64_t kLogTickMs = 1000;
+constexpr uint64_t kSecondMs = 1000;
 // After so many times shutdown-timeout the process ends, whatever it waits for.
 constexpr int64_t kMostTimeouts = 3;
 
@@ -303,21 +303,26 @@ void Server::Reload() {
   if (const Status opened = ReopenLog(); !opened.ok()) {
     LogWarning("SIGHUP: the log stays as it is: {}", opened.message());
   }
-  RenewCertificates();
+  RenewCertificates(RenewalCause::kSignal);
 }
 
-void Server::RenewCertificates() {
-  engine_->core(0).PostFromAnyThread([this] {
+void Server::RenewCertificates(RenewalCause cause) {
+  engine_->core(0).PostFromAnyThread([this, cause] {
     const engine::Config& config = engine_->core(0).config();
     if (!config.UsesTls()) return;
-    LoadCertificates(config, [this, before = config](auto certificates) {
+    LoadCertificates(config, [this, cause, before = config](auto certificates) {
       if (!engine::SameTlsOptions(before, engine_->core(0).config())) {
-        RenewCertificates();  // what was read may be out of date
-      } else if (certificates.ok()) {
+        return RenewCertificates(cause);  // what was read may be out of date
+      }
+      const bool is_signal = cause == RenewalCause::kSignal;
+      Status status = certificates.status();
+      if (status.ok() && !is_signal) status = CheckSuccessor(*tls_.Get(), *certificates.value());
+      const std::string_view why = is_signal ? "SIGHUP" : "files have changed";
+      if (status.ok()) {
         tls_.Set(std::move(certificates).value());
-        LogNotice("SIGHUP: certificates were read anew");
+        LogNotice("{}: certificates were read anew", why);
       } else {
-        LogWarning("SIGHUP: certificates stay as they were: {}", certificates.status().message());
+        LogWarning("{}: certificates stay as they were: {}", why, status.message());
       }
     });
   });
@@ -615,8 +620,16 @@ void Server::DestroyEngine() {
 
 int Server::Run() {
   net::Timer log_timer(&loop_);
-  log_timer.Start(kLogTickMs, kLogTickMs, [] { TickLog(); });
+  log_timer.Start(kSecondMs, kSecondMs, [] { TickLog(); });
+  CertificateWatch watch;
+  net::Timer watch_timer(&loop_);
+  watch_timer.Start(kSecondMs, kSecondMs, [this, &watch] {
+    const std::shared_ptr<const net::TlsContext> in_use = tls_.Get();
+    if (in_use != nullptr && watch.IsReloadDue(*in_use))
+      RenewCertificates(RenewalCause::kChangedFiles);
+  });
   loop_.Run();
+  watch_timer.Stop();
   // The next signal ends the process at once, but for SIGHUP, which is the first in the list:
   // whoever moves logs away doesn't mean to end anything.
   while (signals_.size() > 1) signals_.pop_back();

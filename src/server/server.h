@@ -121,8 +121,10 @@ class Server final : private commands::Process {
 
   // SIGHUP: opens the log anew, and renews certificates.
   void Reload();
-  // Reads the certificates that the present options name, and uses them from then on.
-  void RenewCertificates();
+  // Reads the certificates that the present options name, and uses them from then on. Unless
+  // a signal asks for it, valid ones aren't replaced by ones that are out of date.
+  enum class RenewalCause : uint8_t { kSignal, kChangedFiles };
+  void RenewCertificates(RenewalCause cause);
   Status WritePidFile() const;
   // Founds or joins a cluster, if the configuration says so; blocks while it asks other nodes.
   Result<std::optional<engine::ClusterEntry>> EnterCluster(const storage::Identity& identity,

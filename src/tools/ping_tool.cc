@@ -1,9 +1,6 @@
 #include "tools/ping_tool.h"
 
-#include <algorithm>
-#include <cerrno>
 #include <cstdio>
-#include <fstream>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -11,11 +8,11 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/numbers.h"
 #include "net/event_loop.h"
 #include "redis/server_client.h"
 #include "server/certificates.h"
 #include "server/config_loader.h"
+#include "tools/server_process.h"
 #include "tools/tool_flags.h"
 
 namespace holdfast::server {
@@ -23,15 +20,28 @@ namespace {
 
 constexpr uint64_t kPingMs = 3000;  // for everything
 
+// Files that can't be used say nothing about the server, which keeps those that it has read. So the
+// check then goes on without a certificate.
+Result<std::unique_ptr<net::TlsStream>> DialByTls(const engine::Config& config) {
+  net::TlsOptions options = TlsOptionsOf(config);
+  options.ca_cert_file.clear();
+  options.ca_cert_dir.clear();
+  Result<std::unique_ptr<net::TlsStream>> stream = net::TlsContext::DialItself(options);
+  if (stream.ok()) return stream;
+  std::fprintf(stderr, "holdfast: %s\n", stream.status().message().c_str());
+  options.cert_file.clear();
+  options.client_cert_file.clear();
+  return net::TlsContext::DialItself(options);
+}
+
 Status Ping(const engine::Config& config, bool ready) {
   std::unique_ptr<net::TlsStream> tls;
   if (!config.HasClientPort() && config.unixsocket.empty())
     return Status::InvalidArgument("port and tls-port are both 0, and there is no unixsocket");
   if (config.port == 0 && config.tls_port != 0) {
-    const Result<std::shared_ptr<const net::TlsContext>> certificates =
-        ReadCertificates(config, /*dials_itself=*/true);
-    RETURN_IF_ERROR(certificates.status());
-    tls = certificates.value()->DialItself();
+    Result<std::unique_ptr<net::TlsStream>> dialed = DialByTls(config);
+    RETURN_IF_ERROR(dialed.status());
+    tls = std::move(dialed).value();
   }
   net::EventLoop loop;
   Result<std::vector<resp::Reply>> outcome = Status::IoError("no answer");
@@ -45,6 +55,10 @@ Status Ping(const engine::Config& config, bool ready) {
       },
       kPingMs);
   loop.Run();
+  if (!outcome.ok() && !ready && query->was_closed_by_tls_peer()) {
+    std::puts("it answers, but refuses the certificate of this check");
+    return Status::Ok();
+  }
   RETURN_IF_ERROR(outcome.status());
   const resp::Reply& reply = outcome.value()[0];
   // Whoever answers lives, also one that wants a password.
@@ -56,35 +70,6 @@ Status Ping(const engine::Config& config, bool ready) {
 int Refuse(const Status& status) {
   std::fprintf(stderr, "holdfast: %s\n", status.message().c_str());
   return 1;
-}
-
-// What a process was started with: words and variables, as /proc has them.
-struct Started {
-  std::vector<std::string> words;
-  std::vector<std::string> variables;
-};
-
-Status ReadStarted(const std::string& pid, Started* started) {
-  uint64_t number = 0;
-  if (!ParseUint64(pid, &number)) {
-    return Status::InvalidArgument("flag --pid: '" + pid + "' is no process id");
-  }
-  for (const auto& [name, into] :
-       {std::pair("cmdline", &started->words), std::pair("environ", &started->variables)}) {
-    const std::string path = "/proc/" + pid + "/" + name;
-    std::ifstream in(path, std::ios::binary);
-    for (std::string word; std::getline(in, word, '\0');) into->push_back(word);
-    if (!in.eof()) return Status::FromErrno("flag --pid: " + path, errno);
-  }
-  // An init of the container may stand before it.
-  const auto program = std::find_if(
-      started->words.begin(), started->words.end(),
-      [](const std::string& word) { return word == "holdfast" || word.ends_with("/holdfast"); });
-  if (program == started->words.end()) {
-    return Status::InvalidArgument("flag --pid: process " + pid + " is no holdfast");
-  }
-  started->words.erase(started->words.begin(), program);
-  return Status::Ok();
 }
 
 std::vector<const char*> Pointers(const std::vector<std::string>& texts) {
@@ -115,10 +100,12 @@ std::optional<int> RunPingTool(int argc, const char* const* argv, const char* co
   }
   if (!ping) return std::nullopt;
   SetLogLevel(LogLevel::kNothing);
-  Started started;
+  ServerProcess started;
   std::vector<const char*> variables;
   if (pid.has_value()) {
-    if (const Status status = ReadStarted(*pid, &started); !status.ok()) return Refuse(status);
+    Result<ServerProcess> found = FindServerProcess(*pid);
+    if (!found.ok()) return Refuse(found.status());
+    started = std::move(found).value();
     const std::vector<const char*> words = Pointers(started.words);
     options.insert(options.begin() + 1, words.begin() + 1, words.end());
     variables = Pointers(started.variables);

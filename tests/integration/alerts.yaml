@@ -3,34 +3,40 @@ evaluation_interval: 1m
 rule_files: [../../conf/alerts.yaml]
 tests:
   - name: All is well
-    interval: 1m
+    interval: 5m
     input_series:
-      - {series: 'up{job="holdfast", instance="a"}', values: '1x60'}
-      - {series: 'holdfast_server_has_leader{job="holdfast", instance="a", partition="0"}', values: '1x60'}
-      - {series: 'holdfast_server_leader_changes_seen_total{job="holdfast", instance="a", partition="0"}', values: '1x60'}
-      - {series: 'holdfast_server_proposals_failed_total{job="holdfast", instance="a", partition="0"}', values: '0x60'}
-      - {series: 'holdfast_partition_internal_errors_total{job="holdfast", instance="a", partition="0"}', values: '1x60'}
-      - {series: 'holdfast_disk_wal_fsync_duration_seconds_bucket{job="holdfast", instance="a", le="0.0001"}', values: '0+100x60'}
-      - {series: 'holdfast_disk_wal_fsync_duration_seconds_bucket{job="holdfast", instance="a", le="+Inf"}', values: '0+100x60'}
-      - {series: 'holdfast_disk_free_bytes{job="holdfast", instance="a"}', values: '9000000000-1000000x60'}
-      - {series: 'holdfast_disk_reserve_bytes{job="holdfast", instance="a"}', values: '268435456x60'}
-      - {series: 'holdfast_log_archive_status{job="holdfast", instance="a"}', values: '1x60'}
-      - {series: 'redis_memory_used_bytes{job="holdfast", instance="a"}', values: '99x60'}
-      - {series: 'redis_memory_max_bytes{job="holdfast", instance="a"}', values: '0x60'}
-      - {series: 'holdfast_mem_evictable_keys_bytes{job="holdfast", instance="a"}', values: '0x60'}
-      - {series: 'holdfast_oom_replies_total{job="holdfast", instance="a"}', values: '3x60'}
-    alert_rule_test:
-      - {eval_time: 1h, alertname: HoldfastNodeDown}
-      - {eval_time: 1h, alertname: HoldfastNoLeader}
-      - {eval_time: 1h, alertname: HoldfastLeaderChanges}
-      - {eval_time: 1h, alertname: HoldfastFailedProposals}
-      - {eval_time: 1h, alertname: HoldfastInternalErrors}
-      - {eval_time: 1h, alertname: HoldfastSlowDisk}
-      - {eval_time: 1h, alertname: HoldfastDiskFull}
-      - {eval_time: 1h, alertname: HoldfastDiskFillsUp}
-      - {eval_time: 1h, alertname: HoldfastLogArchiveFails}
-      - {eval_time: 1h, alertname: HoldfastMemoryFull}
-      - {eval_time: 1h, alertname: HoldfastWritesRefused}
+      - {series: 'up{job="holdfast", instance="a"}', values: '1x30'}
+      - {series: 'holdfast_cluster_unreachable_nodes{job="holdfast", instance="a"}', values: '0x30'}
+      - {series: 'holdfast_server_has_leader{job="holdfast", instance="a", partition="0"}', values: '1x30'}
+      - {series: 'holdfast_server_leader_changes_seen_total{job="holdfast", instance="a", partition="0"}', values: '1x30'}
+      - {series: 'holdfast_server_proposals_failed_total{job="holdfast", instance="a", partition="0"}', values: '0x30'}
+      - {series: 'holdfast_partition_internal_errors_total{job="holdfast", instance="a", partition="0"}', values: '1x30'}
+      - {series: 'holdfast_partition_repairing{job="holdfast", instance="a", partition="0"}', values: '0x9 1 1 0x30'}
+      - {series: 'holdfast_disk_wal_fsync_duration_seconds_bucket{job="holdfast", instance="a", le="0.0001"}', values: '0+100x30'}
+      - {series: 'holdfast_disk_wal_fsync_duration_seconds_bucket{job="holdfast", instance="a", le="+Inf"}', values: '0+100x30'}
+      - {series: 'holdfast_network_peer_round_trip_time_seconds_bucket{job="holdfast", instance="a", le="0.0001"}', values: '0+100x30'}
+      - {series: 'holdfast_network_peer_round_trip_time_seconds_bucket{job="holdfast", instance="a", le="+Inf"}', values: '0+100x30'}
+      - {series: 'holdfast_disk_free_bytes{job="holdfast", instance="a"}', values: '9000000000-1000000x30'}
+      - {series: 'holdfast_disk_reserve_bytes{job="holdfast", instance="a"}', values: '268435456x30'}
+      - {series: 'holdfast_log_archive_status{job="holdfast", instance="a"}', values: '1x30'}
+      - {series: 'redis_memory_used_bytes{job="holdfast", instance="a"}', values: '99x30'}
+      - {series: 'redis_memory_max_bytes{job="holdfast", instance="a"}', values: '0x30'}
+      - {series: 'holdfast_mem_evictable_keys_bytes{job="holdfast", instance="a"}', values: '0x30'}
+      - {series: 'holdfast_oom_replies_total{job="holdfast", instance="a"}', values: '3x30'}
+      - {series: 'holdfast_store_damage_last_timestamp_seconds{job="holdfast", instance="a"}', values: '0x30'}
+      - {series: 'holdfast_stores_damaged{job="holdfast", instance="a"}', values: '0x30'}
+      - {series: 'holdfast_check_differing_partitions{job="holdfast", instance="a"}', values: '0x30'}
+      - {series: 'holdfast_scrub_last_timestamp_seconds{job="holdfast", instance="a"}', values: '0+300x30'}
+      - {series: 'redis_uptime_in_seconds{job="holdfast", instance="a"}', values: '0+300x30'}
+      - {series: 'holdfast_standby_lag_seconds{job="holdfast", instance="a"}', values: '0.3x30'}
+      - {series: 'holdfast_backup_last_timestamp_seconds{job="holdfast", instance="a", namespace="shop", backups="holdfast-backup"}', values: '1+300x30'}
+      - {series: 'kube_cronjob_created{namespace="shop", cronjob="holdfast-backup"}', values: '0x30'}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="shop", cronjob="holdfast-backup"}', values: '1+300x30'}
+      - {series: 'holdfast_tls_certificate_start_timestamp_seconds{job="holdfast", instance="a"}', values: '0x30'}
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{job="holdfast", instance="a"}', values: '7776000x30'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[2h])
+        eval_time: 2h
   - name: Nothing is
     interval: 1m
     input_series:
@@ -85,10 +91,14 @@ tests:
       - {series: 'redis_uptime_in_seconds{job="bad"}', values: '0+300x900'}
       - {series: 'redis_uptime_in_seconds{job="good"}', values: '0+300x900'}
     promql_expr_test:
-      - expr: count by (job) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 74h
         exp_samples:
-          - {labels: '{job="bad"}', value: 5}
+          - {labels: '{alertname="HoldfastStoreDamaged", job="bad"}', value: 1}
+          - {labels: '{alertname="HoldfastDamageStays", job="bad"}', value: 1}
+          - {labels: '{alertname="HoldfastRepairStalls", job="bad"}', value: 1}
+          - {labels: '{alertname="HoldfastCopiesDiffer", job="bad"}', value: 1}
+          - {labels: '{alertname="HoldfastScrubOverdue", job="bad"}', value: 1}
   - name: One standby is cut off, and one was behind for a moment
     interval: 1m
     input_series:
@@ -118,7 +128,7 @@ tests:
     input_series:
       - {series: 'holdfast_backup_last_timestamp_seconds{job="holdfast", instance="a"}', values: '3600x10 0x60'}
       - {series: 'holdfast_backup_last_timestamp_seconds{job="holdfast", instance="b"}', values: '0x70'}
-      - {series: 'holdfast_backup_last_timestamp_seconds{job="never", instance="c"}', values: '0x70'}
+      - {series: 'holdfast_backup_last_timestamp_seconds{job="cache", instance="c", backups="none"}', values: '0x70'}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 48h
@@ -126,3 +136,56 @@ tests:
         eval_time: 50h
         exp_samples:
           - {labels: '{alertname="HoldfastBackupIsOld", job="holdfast"}', value: 1}
+  - name: No backup has ever succeeded, or none has arrived
+    interval: 5m
+    input_series:
+      - {series: 'holdfast_backup_last_timestamp_seconds{job="never"}', values: '0x700'}
+      - {series: 'holdfast_backup_last_timestamp_seconds{job="sent", namespace="shop", backups="sent-backup"}', values: '1+300x700'}
+      - {series: 'kube_cronjob_created{namespace="shop", cronjob="sent-backup"}', values: '0x700'}
+      - {series: 'holdfast_backup_last_timestamp_seconds{job="good", namespace="shop", backups="good-backup"}', values: '0x288 86400x412'}
+      - {series: 'kube_cronjob_created{namespace="shop", cronjob="good-backup"}', values: '0x700'}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="shop", cronjob="good-backup"}', values: '_x288 86400x412'}
+      - {series: 'kube_cronjob_created{namespace="shop", cronjob="of-another-program"}', values: '0x700'}
+      - {series: 'kube_cronjob_created{namespace="other", cronjob="sent-backup"}', values: '0x700'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 47h
+      - expr: count by (alertname, job, namespace, cronjob) (ALERTS{alertstate="firing"})
+        eval_time: 49h
+        exp_samples:
+          - {labels: '{alertname="HoldfastNoBackup", job="never"}', value: 1}
+          - {labels: '{alertname="HoldfastBackupJobFails", namespace="shop", cronjob="sent-backup"}', value: 1}
+  - name: One pod is gone, all pods are gone, and a cluster is restarted
+    interval: 1m
+    input_series:
+      - {series: 'up{job="holdfast/one", instance="a"}', values: '1x30'}
+      - {series: 'up{job="holdfast/one", instance="b"}', values: '1x9 stale'}
+      - {series: 'holdfast_cluster_unreachable_nodes{job="holdfast/one", instance="a"}', values: '0x9 1x20'}
+      - {series: 'up{job="holdfast/all", instance="a"}', values: '1x9 stale'}
+      - {series: 'up{job="holdfast/restarted", instance="a"}', values: '1x9 stale _ 1x20'}
+      - {series: 'holdfast_cluster_unreachable_nodes{job="holdfast/restarted", instance="a"}', values: '0x6 1x2 0x20'}
+      - {series: 'up{job="other", instance="a"}', values: '1x9 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (count_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="HoldfastNodeUnreachable", job="holdfast/one"}', value: 1}
+          - {labels: '{alertname="HoldfastAllNodesGone", job="holdfast/all"}', value: 1}
+  - name: Certificates near their end
+    interval: 1m
+    input_series:
+      # Of 90 days, 13 or 15 are left.
+      - {series: 'holdfast_tls_certificate_start_timestamp_seconds{instance="forgotten"}', values: '-6652800x10'}
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="forgotten"}', values: '1123200x10'}
+      - {series: 'holdfast_tls_certificate_start_timestamp_seconds{instance="in time"}', values: '-6480000x10'}
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="in time"}', values: '1296000x10'}
+      # Of 24 hours, 8 are left.
+      - {series: 'holdfast_tls_certificate_start_timestamp_seconds{instance="short-lived"}', values: '-57600x10'}
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="short-lived"}', values: '28800x10'}
+      - {series: 'holdfast_tls_certificate_start_timestamp_seconds{instance="without TLS"}', values: '0x10'}
+      - {series: 'holdfast_tls_certificate_expiry_timestamp_seconds{instance="without TLS"}', values: '0x10'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="HoldfastCertificateExpires", instance="forgotten"}', value: 1}

@@ -2,13 +2,14 @@
 """What others see of a node from outside: health checks, the notes to systemd, the log."""
 
 import os
+import shutil
 import socket
 import subprocess
 
 from encrypted import TlsServer, certificates
 import server_faults
 from harness import BINARY, PATIENCE, ROOT, Server, clean_environment, equal, main, ports, temp_dir, test, wait_for
-from nodes import cluster, leader_of, others
+from nodes import cluster, leader_of, others, paused
 
 
 def ping(*arguments, environment=None) -> subprocess.CompletedProcess:
@@ -60,7 +61,9 @@ def a_health_check_of_a_process():
 
     equal(check(server.pid), (0, "PONG"))
     equal(check(server.pid, "--ready"), (0, "ready"))
-    equal(check(os.getpid()), (1, f"holdfast: flag --pid: process {os.getpid()} is no holdfast"))
+    equal(check(os.getpid()), (0, "PONG"), "as an init, this process stands for the server below it")
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
+        equal(check(other.pid), (1, f"holdfast: flag --pid: process {other.pid} is no holdfast"))
     equal(check("x"), (1, "holdfast: flag --pid: 'x' is no process id"))
 
 
@@ -88,6 +91,24 @@ def a_health_check_by_tls():
         words = server.command()[1:]
         equal(ping(*words).returncode, 0, ping(*words).stderr)
         equal(ping(*words, "--ready").stdout, "ready\n")
+
+
+@test
+def a_server_lives_whatever_has_become_of_its_certificates():
+    for protocol in ("TLSv1.2", "TLSv1.3"):
+        folder = certificates()
+        options = {"tls_auth_clients": "optional", "tls_auto_reload_interval": 0, "tls_protocols": protocol}
+        server = TlsServer(folder, start=False, port=0, **options)
+        server.launch()
+        wait_for("it answers", lambda server=server: server.takes("client"))
+        words = server.command()[1:]
+        shutil.copytree(certificates(), folder, dirs_exist_ok=True)  # of another CA
+        equal([ping(*words).returncode, ping(*words, "--ready").returncode], [0, 1])
+        (folder / "server.key").write_text("nonsense")
+        done = ping(*words, "--ready")
+        assert done.stdout == "ready\n" and "tls-key-file" in done.stderr, done.stderr
+        with paused(server):
+            equal(ping(*words).returncode, 1)
 
 
 @test

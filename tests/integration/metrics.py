@@ -154,6 +154,9 @@ def a_cluster_counts_leaders_and_round_trips():
     )
     # A node that is gone for good takes them along.
     equal(metrics(web)["redis_connected_slaves"][""], 2)
+    equal(found["holdfast_cluster_unreachable_nodes"][""], 0)
+    first.kill()
+    wait_for("it is missed", lambda: metrics(web)["holdfast_cluster_unreachable_nodes"][""] == 1)
 
 
 class Prometheus:
@@ -242,6 +245,16 @@ def a_real_prometheus_reads_them():
 def alerts_come_when_they_should():
     done = subprocess.run(["promtool", "test", "rules", ROOT / "tests/integration/alerts.yaml"], check=False, capture_output=True)
     equal(done.returncode, 0, (done.stdout + done.stderr).decode())
+
+
+@test
+def each_alert_is_tested_for_firing_and_for_silence():
+    cases = (ROOT / "tests/integration/alerts.yaml").read_text()
+    sound = cases[cases.index("name: All is well") : cases.index("name: Nothing is")]
+    for name, rule in re.findall(r"- alert: (\w+)\n(.*?)labels:", (ROOT / "conf/alerts.yaml").read_text(), re.S):
+        assert f'alertname="{name}"' in cases, f"{name} never fires"
+        for series in re.findall(r"\b(?:up|(?:holdfast|redis|kube)_\w+)\b", rule):
+            assert re.search(f"'{series}[{{']", sound), f"{name} is silent for lack of {series}"
 
 
 if __name__ == "__main__":

@@ -222,7 +222,7 @@ def shown(server: TlsServer) -> int:
 @test
 def certificates_are_renewed_while_clients_stay():
     folder = certificates()
-    server = TlsServer(folder)
+    server = TlsServer(folder, tls_auto_reload_interval=0)
     first = shown(server)
     clients = [server.tls() for _ in range(20)]
 

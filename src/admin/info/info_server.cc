@@ -54,6 +54,12 @@ InfoValue Listeners(const InfoContext& info) {
   return Lines{text};
 }
 
+template <int64_t net::TlsValidity::* kMoment>
+InfoValue Certificate(const InfoContext& info) {
+  const std::shared_ptr<const net::TlsContext> in_use = info.services.process.tls().Get();
+  return in_use == nullptr || !info.config.UsesTls() ? int64_t{0} : in_use->validity().*kMoment;
+}
+
 InfoValue AvailabilityZone(const InfoContext& info) {
   std::string zone = info.config.zone;
   std::ranges::replace_if(zone, [](char c) { return c == '\r' || c == '\n'; }, ' ');
@@ -105,6 +111,11 @@ constexpr InfoRow kServer[] = {
      kGauge, "redis_uptime_in_seconds", "Since the process started"},
     {"", [](const InfoContext& info) -> InfoValue { return info.engine.start_s(); }, kGauge,
      "redis_start_time_seconds", "When the process started, in Unix time"},
+    {"tls_certificate_expiry_time", Certificate<&net::TlsValidity::until_s>, kGauge,
+     "holdfast_tls_certificate_expiry_timestamp_seconds",
+     "When the first certificate of this node or its CA expires, in Unix time; 0: there is no TLS"},
+    {"", Certificate<&net::TlsValidity::from_s>, kGauge,
+     "holdfast_tls_certificate_start_timestamp_seconds", "Since when that certificate is valid"},
     {"uptime_in_days",
      [](const InfoContext& info) -> InfoValue { return UptimeSeconds(info) / 86400; }},
     {"hz", Setting<&Config::hz>},

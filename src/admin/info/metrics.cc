@@ -11,6 +11,7 @@
 #include "base/durations.h"
 #include "base/log.h"
 #include "cluster/cluster.h"
+#include "cluster/topology.h"
 #include "engine/version.h"
 
 namespace holdfast::commands {
@@ -173,6 +174,13 @@ void WriteRow(const InfoContext& info, const InfoRow& row, MetricsWriter* out) {
   out->Add("", Number(row.get(info)));
 }
 
+int64_t CountUnreachable(const engine::Core& core, const cluster::View& view) {
+  return std::ranges::count_if(view.nodes, [&core](const auto& node) {
+    return node.second.state != cluster::NodeState::kRemoved &&
+           !cluster::CanReach(core, node.first);
+  });
+}
+
 // What redis_exporter gets from CONFIG, SLOWLOG and CLUSTER.
 void WriteAnswers(const InfoContext& info, MetricsWriter* out) {
   const auto write = [out](std::string_view name, std::string_view meaning, const auto& value) {
@@ -202,6 +210,8 @@ void WriteAnswers(const InfoContext& info, MetricsWriter* out) {
   write("redis_cluster_slots_fail", "Slots without a leader", kSlots - served);
   write("redis_cluster_known_nodes", "Nodes of the cluster",
         all == nullptr ? 1 : all->view(info.core).members());
+  write("holdfast_cluster_unreachable_nodes", "Other nodes that this one has no connection to",
+        all == nullptr ? 0 : CountUnreachable(info.core, all->view(info.core)));
   write("redis_cluster_size", "Nodes that lead a partition", leaders.size());
   write("holdfast_cluster_rebalancing", "1 while nodes join or leave, or copies have to move",
         info.services.IsRebalancing(info.core) ? 1 : 0);
