@@ -14,7 +14,8 @@ RUN make TUNED=yes && utils/image-files build/tuned/holdfast /image
 
 FROM scratch
 COPY --from=build /image /
-COPY --from=build --chown=999:999 /image/data /data
+# OpenShift runs it as any user of group 0.
+COPY --from=build --chown=999:0 /image/data /data
 USER 999:999
 VOLUME /data
 # A container's port looks like another machine to its clients. With protected-mode, which is on, they are

@@ -116,6 +116,20 @@ def the_image_is_called_as_that_of_redis():
 
 
 @test
+def the_image_runs_below_an_init_and_as_any_user_of_group_0():
+    skip_without_containers()
+    one = Container({}, words=("--port", str(ports.take())))
+    one.init, one.user = ("sh", "-c", '"$@" & wait', "init"), "1000680000:0"
+    # For what the shell starts in the background.
+    (one.root / "dev/null").touch()
+    one.start()
+    try:
+        wait_for("it is healthy", one.is_healthy)
+    finally:
+        one.kill()
+
+
+@test
 def the_pods_of_kubernetes_may_all_get_new_addresses():
     skip_without_containers()
     files = {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all((ROOT / "conf/kubernetes.yaml").read_text())}
@@ -125,6 +139,8 @@ def the_pods_of_kubernetes_may_all_get_new_addresses():
     def variables(name: str) -> dict[str, str]:
         made: dict[str, str] = {}
         for variable in container["env"]:
+            if variable["name"] == "HOLDFAST_CLUSTER_SECRET_PREVIOUS":  # optional
+                continue
             value = variable.get("value")
             if value is None:
                 source = variable["valueFrom"]

@@ -28,10 +28,10 @@ def skip_without_containers() -> None:
 class Image:
     """The last stage of utils/Dockerfile."""
 
-    def __init__(self):
+    def __init__(self, binary=BINARY):
         self._folder = tempfile.TemporaryDirectory(prefix="holdfast-image-")
         self.files = Path(self._folder.name) / "root"
-        subprocess.run([ROOT / "utils/image-files", BINARY, self.files], check=True)
+        subprocess.run([ROOT / "utils/image-files", binary, self.files], check=True)
         text = (ROOT / "utils/Dockerfile").read_text().replace("\\\n", " ")
         last = text[text.index("FROM scratch") :]
         self.environment = dict(re.findall(r"^ENV (\w+)=(\S+)$", last, re.M))
@@ -44,8 +44,10 @@ image = functools.cache(Image)
 
 
 class Container:
-    def __init__(self, environment: dict[str, str], namespace: str | None = None, words: tuple[str, ...] = ()):
-        self.image = image()
+    def __init__(self, environment: dict[str, str], namespace: str | None = None, words: tuple[str, ...] = (), binary=BINARY):
+        self.image = image(binary)
+        self.user = self.image.user
+        self.init: tuple[str, ...] = ()  # the words before the entrypoint
         self.namespace = namespace
         self.words = words
         self.environment = {"PATH": PATH, **self.image.environment, **environment}
@@ -55,13 +57,13 @@ class Container:
         self.process: subprocess.Popen | None = None
 
     def _as_user(self, *command: str) -> list[str]:
-        return ["chroot", f"--userspec={self.image.user}", str(self.root), *command]
+        return ["chroot", f"--userspec={self.user}", str(self.root), *command]
 
     def start(self) -> None:
         enter = ["ip", "netns", "exec", self.namespace] if self.namespace else []
         apart = ["unshare", "--mount", "--pid", "--fork", "--kill-child", f"--mount-proc={self.root}/proc"]
         with self.log.open("ab") as log:
-            command = [*enter, *apart, *self._as_user(*self.image.entrypoint, *self.words)]
+            command = [*enter, *apart, *self._as_user(*self.init, *self.image.entrypoint, *self.words)]
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment)
 
     def _first(self) -> str:

@@ -15,11 +15,13 @@ import traceback
 import urllib.request
 from pathlib import Path
 
-from harness import ROOT, Client, Server, equal, ports, temp_dir, wait_for
+from harness import BINARY, ROOT, Client, Server, equal, ports, temp_dir, wait_for
 from images import Container, Namespaces
 
 PACKAGES = {"helm": ("kubernetes-helm", "4"), "kubectl": ("kubernetes-client", "1.34")}
 CORE = "/api/v1/namespaces/default"
+OPENSHIFT_USER = 1000680000
+FOURTH_RELEASE = "b97f2e69"
 ZONE_LABEL = "topology.kubernetes.io/zone"
 
 
@@ -28,6 +30,13 @@ def program(name: str) -> str:
     """From PATH, or else from conda-forge."""
     package = PACKAGES.get(name, ("kubernetes-server", "1.34"))
     return shutil.which(name) or subprocess.check_output([ROOT / "utils/other-server", *package, name], text=True).strip()
+
+
+@functools.cache
+def binary_of(image: str) -> Path:
+    if not image.endswith(":0.4.0"):
+        return BINARY
+    return Path(subprocess.check_output([ROOT / "utils/old-release", FOURTH_RELEASE], text=True).strip())
 
 
 class Kubernetes(contextlib.ExitStack):
@@ -83,6 +92,10 @@ class Kubernetes(contextlib.ExitStack):
     def secret(self, name: str) -> dict[str, str]:
         return {key: base64.b64decode(value).decode() for key, value in self.ask(f"{CORE}/secrets/{name}")["data"].items()}
 
+    def put_secret(self, name: str, values: dict[str, str]) -> None:
+        data = {key: base64.b64encode(value.encode()).decode() for key, value in values.items()}
+        self.do("kubectl", "apply", "-f", "-", text=json.dumps({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "data": data}))
+
 
 def expanded(text: str, variables: dict[str, str]) -> str:
     return re.sub(r"\$\$|\$\((\w+)\)", lambda found: variables.get(found[1], found[0]) if found[1] else "$", text)
@@ -93,9 +106,12 @@ class Kubelet:
 
     ADDRESSES = 5
 
-    def __init__(self, kubernetes: Kubernetes):
+    def __init__(self, kubernetes: Kubernetes, only_ipv6=False):
         self.api = kubernetes
         self.network = Namespaces(self.ADDRESSES)
+        if only_ipv6:
+            self.network.use_only_ipv6()
+        self.lost: set[str] = set()  # pods without a machine: they stay pending, and have no address
         self.running: dict[str, Container] = {}  # by the pod's name
         self.claims: dict[str, Container] = {}  # by the claim's uid; the container has its data
         self.jobs: list[Container] = []
@@ -107,7 +123,7 @@ class Kubelet:
 
     def __call__(self) -> None:
         pods = self.api.ask(f"{CORE}/pods")["items"]
-        names = [pod["spec"]["hostname"] for pod in pods if "subdomain" in pod["spec"]]
+        names = [pod["spec"]["hostname"] for pod in pods if "subdomain" in pod["spec"] and pod["metadata"]["name"] not in self.lost]
         self.hosts = f"{self.network.hosts[0]} holdfast\n" + "".join(f"{self.network.hosts[int(name[-1])]} {name}.holdfast-nodes\n" for name in names)
         for pod in pods:
             try:
@@ -126,6 +142,8 @@ class Kubelet:
             if self.running.pop(name, None) and not is_job:
                 container.stop()
             self.api.ask(path, "DELETE", {"gracePeriodSeconds": 0, "preconditions": {"uid": pod["metadata"]["uid"]}})
+        elif name in self.lost:
+            return
         elif "nodeName" not in pod["spec"]:
             # As Kubernetes does from 1.35 on.
             self.api.ask(path, "PATCH", {"metadata": {"labels": {ZONE_LABEL: f"zone-{name[-1]}"}}})
@@ -137,6 +155,7 @@ class Kubelet:
                 self.api.ask(f"{path}/status", "PATCH", {"status": {"phase": "Failed" if code else "Succeeded"}})
         else:
             self._tell_names(container)
+            self._mount_secrets(pod, container)
             if pod["status"]["phase"] == "Pending" and all(container.is_healthy(spec[f"{p}Probe"]["exec"]["command"]) for p in ("startup", "liveness", "readiness")):
                 self.api.ask(f"{path}/status", "PATCH", {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}})
 
@@ -154,15 +173,19 @@ class Kubelet:
         for variable in spec["env"]:
             source = variable.get("valueFrom", {})
             if secret := source.get("secretKeyRef"):
-                made[variable["name"]] = self.api.secret(secret["name"])[secret["key"]]
+                values = self.api.secret(secret["name"])
+                if secret["key"] in values or not secret.get("optional"):
+                    made[variable["name"]] = values[secret["key"]]
             else:
-                made[variable["name"]] = fields[source["fieldRef"]["fieldPath"]] if source else expanded(variable["value"], made)
+                made[variable["name"]] = fields[source["fieldRef"]["fieldPath"]] if source else expanded(variable.get("value", ""), made)
         return made
 
     def _start(self, pod: dict, is_job: bool) -> Container:
         spec, variables = pod["spec"]["containers"][0], self._variables(pod)
         namespace = self.network.name(self.ADDRESSES if is_job else int(pod["metadata"]["name"][-1]) + 1)
-        container = Container(variables, namespace, tuple(expanded(word, variables) for word in spec.get("command", [])))
+        container = Container(variables, namespace, tuple(expanded(word, variables) for word in spec.get("command", [])), binary_of(spec["image"]))
+        ids = pod["spec"]["securityContext"]
+        container.user = f"{ids.get('runAsUser', OPENSHIFT_USER)}:{ids.get('runAsGroup', 0)}"
         root = container.root
         (root / "tmp").chmod(0o555)  # readOnlyRootFilesystem
         (root / "etc/nsswitch.conf").write_text("hosts: files\n")
@@ -171,6 +194,7 @@ class Kubelet:
         volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes", [])}
         for mount in spec.get("volumeMounts", []):
             self._mount(container, volumes[mount["name"]], root / mount["mountPath"][1:])
+        self._mount_secrets(pod, container)
         if "initContainers" in pod["spec"]:  # whose image isn't here
             shutil.copy(shutil.which("rclone"), root / "tools")
         if is_job:
@@ -184,12 +208,27 @@ class Kubelet:
 
     def _mount(self, container: Container, volume: dict, place: Path) -> None:
         place.mkdir(parents=True, exist_ok=True)
-        os.chown(place, 999, 999)
-        if secret := volume.get("secret"):
-            for name, text in self.api.secret(secret["secretName"]).items():
-                (place / name).write_text(text)
+        os.chown(place, *map(int, container.user.split(":")))
         if claim := volume.get("persistentVolumeClaim"):
             uid = self.api.ask(f"{CORE}/persistentvolumeclaims/{claim['claimName']}")["metadata"]["uid"]
             if uid in self.claims:
                 (self.claims[uid].root / "data").replace(place)
             self.claims[uid] = container
+
+    def _mount_secrets(self, pod: dict, container: Container) -> None:
+        """Also into a running container. The files are links into a folder, whose own link is swapped."""
+        secrets = {volume["name"]: volume.get("secret") for volume in pod["spec"].get("volumes", [])}
+        for mount in pod["spec"]["containers"][0].get("volumeMounts", []):
+            if not secrets[mount["name"]]:
+                continue
+            place, files = container.root / mount["mountPath"][1:], self.api.secret(secrets[mount["name"]]["secretName"])
+            if files == {file.name: file.read_text() for file in place.glob("..data/*")}:
+                continue
+            folder = place / f"..{time.monotonic_ns()}"
+            folder.mkdir()
+            for name, text in files.items():
+                (folder / name).write_text(text)
+                with contextlib.suppress(FileExistsError):
+                    (place / name).symlink_to(f"..data/{name}")
+            (place / "..new").symlink_to(folder.name)
+            (place / "..new").replace(place / "..data")

@@ -290,6 +290,16 @@ class Namespaces(Direct):
         _ip("-n", self.name(node), "addr", "add", f"{host}/24", "dev", device)
         self.hosts[node - 1] = host
 
+    def use_only_ipv6(self) -> None:
+        prefix = f"fd21:3:{self.guest_host.split('.')[2]}::"
+        self.guest_host = f"{prefix}254"
+        _ip("addr", "add", f"{self.guest_host}/64", "dev", self.tag, "nodad")
+        for node in range(1, self.count + 1):
+            device = f"{self.tag}i{node}"
+            self.hosts[node - 1] = f"{prefix}{node}"
+            _ip("-n", self.name(node), "-4", "addr", "flush", "dev", device)
+            _ip("-n", self.name(node), "addr", "add", f"{prefix}{node}/64", "dev", device, "nodad")
+
     def apply(self) -> None:
         for a, b in self.cuts - self._applied:
             words = ("neigh", "replace", self.hosts[b - 1], "lladdr", self.NOBODY, "nud", "permanent")

@@ -1,30 +1,11 @@
-#!/bin/sh
-# Removes the nodes of the release $NAME whose pods have the numbers from $REPLICAS on, one at a time.
-# shellcheck disable=SC3040  # busybox knows it
-set -euo pipefail
+# Removes the nodes whose pods have the numbers from $REPLICAS on, one at a time. Runs after nodes.sh.
+# shellcheck shell=sh disable=SC2154  # nodes.sh sets `nodes`
 
 deadline=$(($(date +%s) + 6 * 3600))
 
 refuse() {
   echo "$NAME can't shrink to $REPLICAS: $1" >&2
   exit 1
-}
-
-# ask POD-NUMBER COMMAND…: the reply, or why there is none.
-ask() {
-  host=$NAME-$1.$NAME-nodes
-  shift
-  if [ -e /tls/tls.crt ]; then set -- --tls --cert /tls/tls.crt --key /tls/tls.key --cacert /tls/ca.crt "$@"; fi
-  timeout 20 redis-cli -h "$host" "$@" 2>&1 || true
-}
-
-# Sets `nodes` to CLUSTER NODES of a pod that stays.
-list_nodes() {
-  for pod in $(seq 0 $((REPLICAS - 1))); do
-    nodes=$(ask "$pod" CLUSTER NODES)
-    case $nodes in *myself*) return 0 ;; esac
-  done
-  return 1
 }
 
 if ! list_nodes; then
@@ -40,7 +21,7 @@ if ! list_nodes; then
   exit 0
 fi
 
-surplus=$(echo "$nodes" | sed -n "s/^\([0-9a-f]*\) $NAME-\([0-9]*\)\.$NAME-nodes\..*/\2 \1/p" | awk -v first="$REPLICAS" '$1 >= first' | sort -rn)
+surplus=$(numbered_nodes | awk -v first="$REPLICAS" '$1 >= first' | sort -rn)
 [ -n "$surplus" ] || exit 0
 
 echo "$surplus" | while read -r number id; do

@@ -2,7 +2,7 @@
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-backup
+  {{- include "holdfast.metadata" (list . "-backup") | nindent 2 }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
@@ -11,13 +11,17 @@ spec:
       backoffLimit: 2
       activeDeadlineSeconds: {{ int .Values.backup.timeoutSeconds }}
       template:
+        metadata: {{- include "holdfast.jobPodMetadata" . | nindent 10 }}
         spec:
           restartPolicy: Never
+          {{- with include "holdfast.serviceAccount" . }}
+          serviceAccountName: {{ quote . }}
+          {{- end }}
           {{- include "holdfast.pod" . | nindent 10 }}
           # The pipe needs both programs in one container. rclone's own builds need no libraries.
           initContainers:
             - name: rclone
-              image: {{ .Values.backup.rcloneImage }}
+              image: {{ quote .Values.backup.rcloneImage }}
               {{- include "holdfast.container" . | nindent 14 }}
               command: [cp, /usr/local/bin/rclone, /etc/ssl/certs/ca-certificates.crt, /tools]
               resources: {{- toYaml .Values.jobResources | nindent 16 }}
@@ -25,21 +29,21 @@ spec:
                 - {name: tools, mountPath: /tools}
           containers:
             - name: backup
-              image: {{ include "holdfast.image" . }}
+              {{- include "holdfast.image" . | nindent 14 }}
               {{- include "holdfast.container" . | nindent 14 }}
               command:
                 - sh
                 - -c
                 - | {{- .Files.Get "files/backup.sh" | replace "$" "$$" | nindent 18 }}
               env:
-                - {name: NAME, value: {{ .Release.Name }}}
-                - {name: DESTINATION, value: {{ include "holdfast.value" .Values.backup.destination | quote }}}
+                - {name: NAME, value: {{ include "holdfast.objectName" . | quote }}}
+                - {name: DESTINATION, value: {{ include "holdfast.variable" .Values.backup.destination }}}
                 - {name: KEEP_DAYS, value: "{{ int .Values.backup.keepDays }}"}
                 - name: REDISCLI_AUTH
-                  {{ include "holdfast.password" . }}
+                  valueFrom: {secretKeyRef: { {{- include "holdfast.password" . }}}}
               {{- with .Values.backup.secretName }}
               envFrom:
-                - secretRef: {name: {{ . }}}
+                - secretRef: {name: {{ include "holdfast.quoted" . }}}
               {{- end }}
               resources: {{- toYaml .Values.jobResources | nindent 16 }}
               volumeMounts:
@@ -49,7 +53,7 @@ spec:
                 {{- end }}
           volumes:
             - {name: tools, emptyDir: {}}
-            {{- if .Values.tls.secretName }}
-            - {{ include "holdfast.tlsVolume" . }}
+            {{- with .Values.tls.secretName }}
+            - {name: tls, secret: {secretName: {{ include "holdfast.quoted" . }}}}
             {{- end }}
 {{- end }}

@@ -1,43 +1,51 @@
-{{- $name := .Release.Name }}
+{{- $name := include "holdfast.objectName" . }}
+{{- $options := include "holdfast.options" . | fromJson }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
-  annotations: {holdfast/nodes: "{{ .Values.replicas }}"}
+  {{- include "holdfast.metadata" (list . "") | nindent 2 }}
+  annotations: {holdfast/nodes: "{{ .Values.replicas }}", holdfast/chart: {{ quote .Chart.Name }}}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
   podManagementPolicy: Parallel  # no node is ready before a majority is there
   selector:
-    matchLabels: {app: {{ $name }}}
+    matchLabels: {app: {{ quote $name }}}
   template:
     metadata:
-      labels: {app: {{ $name }}}
+      labels: {{ include "holdfast.texts" (list .Values.commonLabels .Values.podLabels (dict "app" $name)) }}
       {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
+      annotations: {{ include "holdfast.texts" (list .) }}
       {{- end }}
     spec:
       terminationGracePeriodSeconds: 60
       {{- include "holdfast.pod" . | nindent 6 }}
+      {{- with include "holdfast.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       affinity:
+      {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+      {{- else }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: {app: {{ $name }}}
+                  matchLabels: {app: {{ quote $name }}}
+      {{- end }}
       {{- if .Values.zones.enabled }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
-            matchLabels: {app: {{ $name }}}
+            matchLabels: {app: {{ quote $name }}}
       {{- end }}
       containers:
         - name: holdfast
-          image: {{ include "holdfast.image" . }}
+          {{- include "holdfast.image" . | nindent 10 }}
           {{- include "holdfast.container" . | nindent 10 }}
           ports:
             - {name: redis, containerPort: 6379}
@@ -50,10 +58,16 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            {{- $secret := include "holdfast.secret" . | quote }}
+            {{- $key := include "holdfast.text" .Values.secret.clusterSecretKey }}
             - name: HOLDFAST_CLUSTER_SECRET
-              valueFrom: {secretKeyRef: {name: {{ include "holdfast.secret" . }}, key: {{ .Values.secret.clusterSecretKey }}}}
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: "{{ $key }}"}}
+            {{- if not (hasKey (include "holdfast.givenOptions" . | fromJson) "cluster-secret-previous") }}
+            - name: HOLDFAST_CLUSTER_SECRET_PREVIOUS
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: "{{ $key }}-previous", optional: true}}
+            {{- end }}
             - name: HOLDFAST_REQUIREPASS
-              {{ include "holdfast.password" . }}
+              valueFrom: {secretKeyRef: { {{- include "holdfast.password" . }}}}
             - {name: HOLDFAST_CLUSTER_PORT, value: "16379"}
             - name: HOLDFAST_CLUSTER_NODES
               value:{{ range until (int .Values.replicas) }} {{ $name }}-{{ . }}.{{ $name }}-nodes:16379{{ end }}
@@ -76,13 +90,14 @@ spec:
             {{- end }}
             {{- if .Values.metrics.enabled }}
             - {name: HOLDFAST_HTTP_PORT, value: "7380"}
-            - {name: HOLDFAST_HTTP_BIND, value: {{ include "holdfast.value" (.Values.config.bind | default "0.0.0.0") | quote }}}
+            - {name: HOLDFAST_HTTP_BIND, value: {{ include "holdfast.variable" (get $options "bind" | default "0.0.0.0") }}}
             {{- end }}
-            {{- range $option, $value := .Values.config }}
-            - {name: HOLDFAST_{{ $option | upper | replace "-" "_" }}, value: {{ include "holdfast.value" $value | quote }}}
+            {{- range $option, $value := $options }}
+            - {name: HOLDFAST_{{ $option | upper | replace "-" "_" }}, value: {{ include "holdfast.variable" $value }}}
             {{- end }}
-            {{- with .Values.env }}
-            {{- toYaml . | nindent 12 }}
+            {{- range .Values.env }}
+            {{- $value := ternary (dict) (dict "value" (include "holdfast.text" .value)) (kindIs "invalid" .value) }}
+            - {{ merge $value (omit . "value") | toJson }}
             {{- end }}
           readinessProbe:
             exec: {command: [holdfast, --ping, --ready, --pid, "1"]}
@@ -106,10 +121,20 @@ spec:
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
-      {{- if .Values.tls.secretName }}
+            {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /tls, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      {{- if or .Values.tls.secretName .Values.extraVolumes }}
       volumes:
-        - {{ include "holdfast.tlsVolume" . }}
+        {{- with .Values.tls.secretName }}
+        - {name: tls, secret: {secretName: {{ include "holdfast.quoted" . }}}}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- end }}
   volumeClaimTemplates:
     - metadata:
@@ -117,7 +142,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ if eq (toString .) "-" }}""{{ else }}{{ include "holdfast.quoted" . }}{{ end }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage.size }}}
+          requests: {storage: {{ include "holdfast.quoted" .Values.storage.size }}}
