@@ -119,13 +119,16 @@ std::vector<ParcelFaults::Sending> ParcelFaults::Carry(std::string_view bytes, D
   // The probe stands in for one that is lost.
   Sending own{Distort(bytes).value_or(""), std::move(done)};
   std::vector<Sending> sent;
-  if (until_swap_ > 0 && --until_swap_ == 0) {
+  const bool is_overtaken = until_swap_ == 1;
+  if (until_swap_ > 0) --until_swap_;
+  if (is_overtaken) {
     overtaken_ = std::move(own);
     return sent;
   }
   if (overtaken_.has_value()) {
     std::swap(own.bytes, overtaken_->bytes);
-    sent.push_back(*std::exchange(overtaken_, std::nullopt));
+    sent.push_back(std::move(*overtaken_));
+    overtaken_.reset();
   }
   sent.push_back(std::move(own));
   return sent;

@@ -1,5 +1,6 @@
 # Refuses an upgrade that would stop a cluster that serves, or make it refuse writes. Runs after nodes.sh.
-# shellcheck shell=sh disable=SC2154  # nodes.sh sets `nodes`
+# shellcheck shell=sh disable=SC2154,SC3040  # nodes.sh sets `nodes`, and busybox knows pipefail
+set -euo pipefail
 
 refuse() {
   echo "$NAME isn't changed: $1" >&2

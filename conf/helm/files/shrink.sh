@@ -1,5 +1,6 @@
 # Removes the nodes whose pods have the numbers from $REPLICAS on, one at a time. Runs after nodes.sh.
-# shellcheck shell=sh disable=SC2154  # nodes.sh sets `nodes`
+# shellcheck shell=sh disable=SC2154,SC3040  # nodes.sh sets `nodes`, and busybox knows pipefail
+set -euo pipefail
 
 deadline=$(($(date +%s) + 6 * 3600))
 

@@ -216,8 +216,12 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
   data::SealRecord seal;
   std::vector<std::unique_ptr<storage::Store>> owned;
   std::vector<storage::Store*> sealed;
+  bool has_damaged_parent = false;
   for (const data::Share& parent : repartition.parents) {
-    if (is_damaged(parent.id)) continue;
+    if (is_damaged(parent.id)) {
+      has_damaged_parent = true;
+      continue;
+    }
     Result<std::unique_ptr<storage::Store>> store = open(parent);
     RETURN_IF_ERROR(store.status());
     const auto own = data::ReadSeal(store.value().get(), parent.first);
@@ -228,8 +232,7 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
   }
   const bool is_sealed = sealed.size() == repartition.parents.size();
   // A parent that is damaged may have been sealed, and copied in part.
-  const bool may_be_sealed =
-      is_sealed || std::ranges::any_of(repartition.parents, is_damaged, &data::Share::id);
+  const bool may_be_sealed = is_sealed || has_damaged_parent;
   StoredChange change{is_sealed, is_sealed};
   for (const data::Share& child : repartition.children) {
     if (is_damaged(child.id)) continue;
