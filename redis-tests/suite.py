@@ -219,6 +219,12 @@ _ONLY_IN_8 = [
         'start_server {tags {"needs:debug"}} {\n\n    # Tests that only applies to listpack',
         "as above",
     ),
+    Patch(
+        "tests/unit/type/hash-field-expire.tcl",
+        "{r hsetex myhash nx fields 1 a b}",
+        "{r hsetex myhash gt fields 1 a b}",
+        "its example of an unknown option is NX, which is one as in Valkey",
+    ),
 ]
 
 

@@ -173,7 +173,7 @@ def locks() -> None:
 
 
 def cancelled_waits() -> None:
-    """A wait that is cancelled at any turn of the loop leaves the server."""
+    """A wait may be cancelled at any turn of the loop, and its client then closes."""
 
     async def cancel_after(turns: int) -> None:
         async with holdfast.asyncio.Client(ADDRESSES, timeout_s=DEADLINE_S, **options) as waiter:
@@ -181,7 +181,8 @@ def cancelled_waits() -> None:
             for _ in range(turns):
                 await asyncio.sleep(0)
             task.cancel()
-            await asyncio.gather(task, return_exceptions=True)
+            await asyncio.wait([task])
+            equal(task.cancelled(), True)
 
     # Closing a client waits for its connections.
     for turns in range(1, 20):

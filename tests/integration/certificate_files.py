@@ -72,6 +72,15 @@ def new_files_are_used_and_broken_ones_are_not():
 
 
 @test
+def an_interval_of_zero_leaves_new_files_alone():
+    issued = issue(temp_dir(), days=30)
+    never, slow = TlsServer(issued, tls_auto_reload_interval=0), TlsServer(issued, tls_auto_reload_interval=4)
+    issue(issued, days=90)
+    wait_for("a server with twice the default's interval has them", lambda: days_left(slow) == 90)
+    equal(days_left(never), 30)
+
+
+@test
 def an_expired_certificate_is_taken_only_by_a_signal():
     issued = issue(temp_dir(), days=30)
     server = TlsServer(issued)

@@ -13,7 +13,7 @@ from pathlib import Path
 import yaml
 from charts import CHART, EVERYTHING, chart_of_fourth_release, shop
 from harness import BINARY, ROOT, ReplyError, Server, clean_environment, equal, long, main, skip, temp_dir, test, wait_for, working
-from images import skip_without_containers
+from images import Container, skip_without_containers
 from kube import CORE, Kubelet, Kubernetes
 
 PASSWORD = "b1d7$(a)"
@@ -91,11 +91,15 @@ def the_manifest_of_the_third_release_is_adopted_and_shrinks_and_grows():
         has_nodes(api, kubelet, 3)
 
 
+def start_job(api: Kubernetes, kubelet: Kubelet, *words: str, text=None) -> Container:
+    jobs = len(kubelet.jobs)
+    api.do("kubectl", "create", *words, text=text)
+    return wait_for("the job", lambda: [one for one in kubelet.jobs[jobs:] if one.process])[0]
+
+
 def back_up(api: Kubernetes, kubelet: Kubelet) -> list[Path]:
     """The files in the bucket afterwards."""
-    jobs = len(kubelet.jobs)
-    api.do("kubectl", "create", "job", "backup-now", "--from=cronjob/holdfast-backup")
-    job = wait_for("the job", lambda: [one for one in kubelet.jobs[jobs:] if one.process])[0]
+    job = start_job(api, kubelet, "job", "backup-now", "--from=cronjob/holdfast-backup")
     equal(job.process.wait(120), 0, job.log.read_text())
     return sorted((job.root / "data").iterdir())
 
@@ -168,6 +172,12 @@ def a_release_of_the_fourth_chart_is_upgraded_only_when_that_is_harmless():
             equal(c.info("server")["holdfast_version"], "0.4.0")
             c.pipeline([("SET", key, value) for key, value in ({"greeting": "hello"} | values).items()])
         has_nodes(api, kubelet, 3)
+        # As Argo CD would upgrade them if they were a dependency's: it can't look up their name.
+        rendered = api.do("helm", "template", "holdfast", shop({}), "--set", "holdfast.secret.name=holdfast")
+        hook = next(one for one in yaml.safe_load_all(rendered) if one and one["metadata"]["name"] == "holdfast-holdfast-check")
+        job = start_job(api, kubelet, "-f", "-", text=yaml.safe_dump(hook))
+        assert job.process.wait(120) == 1 and "there are nodes named holdfast. Set fullnameOverride" in job.log.read_text(), job.log.read_text()
+
         upgrade = ("helm", "upgrade", "holdfast", CHART, "--reuse-values")
         small = ("--set", "resources.limits.memory=80Mi,resources.requests.memory=80Mi")
         is_refused(api, kubelet, *small, because="a maxmemory of 34mb. Raise resources.limits.memory, or keep today's behaviour with config.maxmemory=0")

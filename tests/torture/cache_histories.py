@@ -1,6 +1,9 @@
 """Histories that cache_rules.py has to reject or to accept."""
 
-ELECTIONS = [100]
+
+def elections_of(key: str) -> list[int]:
+    return [100] if key == "k" else []
+
 
 WRONG = {  # by what they are rejected for
     "an old value": {
@@ -16,6 +19,7 @@ WRONG = {  # by what they are rejected for
         "behind one that isn't the first": "k a 1 2 ok del; k a 3 4 ok set x; k a 5 6 ok del; k b 7 8 ok get x",
         "that was repeated without an election": "k a 1 9 ok set x; k b 2 3 ok get x; k b 4 5 ok del; k b 7 8 ok get x",
         "that was answered before an election": "k a 91 92 ok set x; k b 93 94 ok del; k b 101 102 ok get x",
+        "that was repeated in another partition": "l a 91 109 ok set x; l b 92 93 ok get x; l b 94 95 ok del; l b 101 102 ok get x",
         "that was repeated twice": "k a 91 109 ok set x; k b 101 102 ok get x; k b 103 104 ok del; k b 105 106 ok get x",
         "of a transaction that was repeated": "k a 91 109 ok set x s; k b 92 93 ok get x; k b 94 95 ok del; k b 101 102 ok get x",
         "beside a slow read": "k a 1 3 ok set x; k c 2 4 ok get ~; k a 5 6 ok del; k b 7 8 ok get x",

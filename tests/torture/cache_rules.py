@@ -11,14 +11,15 @@ A key may be lost at any time, so to find nothing is never wrong. But:
 
   - A value that is read was written to that key, by a request that had begun and has not failed.
   - Nothing comes back: a key has each value for one stretch of time, in which it has no other and isn't gone.
-    Only a write that has no part on disk, and is under way at an election, may be repeated at the new leader. Its
-    value has one stretch before that election, and one after it.
+    Only a write that has no part on disk, and is under way at an election in its key's partition, may be repeated at
+    the new leader. Its value has one stretch before that election, and one after it.
   - A transaction is on disk as a whole if it was acknowledged or its value was read, not at all if it has failed,
     and else one or the other.
 """
 
 import math
 from collections import defaultdict
+from collections.abc import Callable
 from typing import NamedTuple
 
 NOTHING = "~"
@@ -84,8 +85,8 @@ def runs_seen(write: Operation, seen: Operation, elections: list[int]) -> int | 
     return None if any(seen.start < at <= seen.end for at in during) else sum(at <= seen.start for at in during)
 
 
-def check(lines: list[str], elections: list[int]) -> tuple[list[str], str]:
-    """What is wrong, and a summary. `elections`: when a node began to lead a partition."""
+def check(lines: list[str], elections_of: Callable[[str], list[int]]) -> tuple[list[str], str]:
+    """What is wrong, and a summary. `elections_of`: when nodes began to lead a key's partition."""
     operations = [parse(line) for line in lines]
     writes = {(o.key, o.words[0]): o for o in operations if o.kind == "set"}
     states = defaultdict(lambda: defaultdict(list))  # by key, and by value and run. Each time that a key is gone is one of its own.
@@ -97,7 +98,7 @@ def check(lines: list[str], elections: list[int]) -> tuple[list[str], str]:
             continue
         value = number if each.kind == "del" or each.words == [NOTHING] else each.words[0]
         write = writes.get((each.key, value))
-        run = 0 if write is None else runs_seen(write, each, elections)
+        run = 0 if write is None else runs_seen(write, each, elections_of(each.key))
         if each.kind == "get" and value != number:
             if write is None or write.outcome == "failed" or each.end < write.start:
                 faults.append(f"{each.key}: nobody wrote it: {each}")

@@ -373,17 +373,17 @@ class CacheRulesTest(unittest.TestCase):
             for name, history in histories.items():
                 for order in (1, -1):
                     with self.subTest(f"{fault}: {name}", order=order):
-                        faults, _ = run.cache_rules.check(history.split(";")[::order], cache_histories.ELECTIONS)
+                        faults, _ = run.cache_rules.check(history.split(";")[::order], cache_histories.elections_of)
                         self.assertTrue(faults and all(fault in found for found in faults), faults)
 
     def test_what_may_happen_is_accepted(self):
         for name, history in cache_histories.RIGHT.items():
             with self.subTest(name):
                 lines = f"{history}; {cache_histories.NOT_VOID}".split(";")
-                self.assertEqual(run.cache_rules.check(lines, cache_histories.ELECTIONS)[0], [])
+                self.assertEqual(run.cache_rules.check(lines, cache_histories.elections_of)[0], [])
 
     def test_a_round_may_be_void_for_two_reasons(self):
-        faults, _ = run.cache_rules.check([], [])
+        faults, _ = run.cache_rules.check([], cache_histories.elections_of)
         self.assertTrue(run.is_void([*faults, "void: only 0 operations succeeded"]))
         self.assertFalse(run.is_void([*faults, "node 1 ended by itself"]))
         self.assertFalse(run.is_void([]))
