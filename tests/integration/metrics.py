@@ -215,7 +215,7 @@ def expressions() -> dict[str, str]:
 @long
 @test
 def a_real_prometheus_reads_them():
-    nodes = cluster(3, own=lambda: {"http_port": ports.take()}, maxmemory="1gb")
+    nodes = cluster(3, own=lambda: {"http_port": ports.take()}, maxmemory="1gb", backup_dir=temp_dir())
     with Prometheus([node.options["http_port"] for node in nodes]) as prometheus, nodes[0].client() as c:
         wait_for("all targets", lambda: prometheus.query("sum(up) == 3"), 60)
         missing = expressions()
@@ -235,6 +235,10 @@ def a_real_prometheus_reads_them():
             raise AssertionError(f"no data for {missing}") from error
         rules = prometheus.ask("rules")["groups"][0]["rules"]
         equal({rule["health"] for rule in rules}, {"ok"}, str(rules))
+        no_backup = 'ALERTS{alertname="HoldfastNoBackup", alertstate="pending"}'
+        wait_for("the alert that there is no backup", lambda: prometheus.query(no_backup))
+        c("BACKUP", "TO", "first")
+        wait_for("its end", lambda: not prometheus.query(no_backup))
         # Other tests may well fill the same disk.
         equal(prometheus.query('ALERTS{alertname!="HoldfastDiskFillsUp"}'), [])
         others(nodes, nodes[0])[0].kill()
