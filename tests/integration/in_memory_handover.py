@@ -179,13 +179,16 @@ def leaders_are_balanced_only_if_all_keys_go_along():
     wait_for("they are in memory", lambda: c.info("holdfast")["databases_in_memory"] == "0,1")
     wait_for("each leads one", lambda: len({row["leader"] for row in places(nodes[0])}) == 3)
     c("CONFIG", "SET", "rebalance", "no")
-    row = places(nodes[0])[0]
-    (other,) = row["voters"] - {row["leader"]}
-    wait_for("it has moved", lambda: c.ask("CLUSTER", "TRANSFER", 0, other) and places(nodes[0])[0]["leader"] == other)
-    c("SETRANGE", key_of(0, 3), 9 << 20, "x")
+    # The balancer may choose either of this node's two partitions, so each has a key that can't go along.
+    busy = node_id(nodes[0])
+    both = [row["id"] for row in places(nodes[0]) if busy in row["voters"]]
+    for number in both:
+        wait_for("it has moved", lambda number=number: c.ask("CLUSTER", "TRANSFER", number, busy) and places(nodes[0])[number]["leader"] == busy)
+        c("SETRANGE", key_of(number, 3), 9 << 20, "x")
     c("CONFIG", "SET", "rebalance", "yes")
-    wait_for("it is given up", lambda: any("leadership stays" in each.log_text() for each in nodes), 60)
-    equal((c("DBSIZE"), places(nodes[0])[0]["leader"]), (1, other))
+    wait_for("it is given up", lambda: "leadership stays" in nodes[0].log_text(), 60)
+    equal([places(nodes[0])[number]["leader"] for number in both], [busy, busy])
+    equal(c("DBSIZE"), 2)
 
 
 @test
