@@ -223,7 +223,7 @@ _ONLY_IN_8 = [
         "tests/unit/type/hash-field-expire.tcl",
         "{r hsetex myhash nx fields 1 a b}",
         "{r hsetex myhash gt fields 1 a b}",
-        "its example of an unknown option is NX, which is one as in Valkey",
+        "its example of an unknown option is NX, which HSETEX takes here, as in Valkey",
     ),
 ]
 
