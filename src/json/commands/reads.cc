@@ -240,7 +240,31 @@ void DebugMemory(ReadCall& call) {
                  [&call](Value value) { call.ReplyCount(value.MemoryBytes()); });
 }
 
+// The values inside this one, at any depth.
+size_t CountDescendants(Value value, Work* work) {
+  size_t count = 0;
+  value.ForEach([&](const Step&, Value child) {
+    work->Step(child.text().size());
+    count += 1 + (child.is_container() ? CountDescendants(child, work) : 0);
+    return true;
+  });
+  return count;
+}
+
+// Valkey's command, with its replies.
+void DebugFields(ReadCall& call) {
+  call.CheckMostArguments(4);
+  const Path path = call.PathAt(3);
+  const Content* const document = call.DocumentAt(2);
+  if (document == nullptr) return call.reply.Null();
+  call.ReplyEach(path, Select(document->root(), path.segments, &call.work), [&call](Value value) {
+    call.ReplyCount(value.is_container() ? CountDescendants(value, &call.work) : 1);
+  });
+}
+
 constexpr std::string_view kDebugHelp[] = {
+    "FIELDS <key> [<path>]",
+    "    Count the values inside each array or object at the path. Any other value counts as 1.",
     "MEMORY <key> [<path>]",
     "    Estimate the bytes of memory that the values at the path take.",
 };
@@ -263,6 +287,8 @@ constexpr Row kReadRows[] = {
         "Reads a document, or parts of it, as nested replies", "That of JSON.GET"),
     commands::Container("json.debug", "1.0.0", "Shows how documents are kept", kDebugHelp),
     commands::HelpRow("json.debug|help", "1.0.0"),
+    Row("json.debug|fields", Handler<DebugFields>, -3, kReadonly, KeyAt(2, kReadsKey.flags),
+        "0.5.0", "key [path]", "Counts the values in a document", "O(V) for V values visited"),
     Row("json.debug|memory", Handler<DebugMemory>, -3, kReadonly, KeyAt(2, kReadsKey.flags),
         "1.0.0", "key [path]", "Estimates the memory that values in a document take",
         "O(V) for V values visited"),
