@@ -55,6 +55,60 @@ void AppendIndexField(std::span<const resp::Reply> shown, std::vector<std::strin
   }
 }
 
+// ---- Valkey Search shows pairs throughout. The words are put in the order in which Holdfast shows
+// them, so that a second --copy recognizes the index.
+
+// Empty: there is no such pair.
+std::string ShownValue(const resp::Reply& pairs, std::string_view name) {
+  const resp::Reply* const value = pairs.Find(name);
+  if (value == nullptr) return {};
+  return value->type == resp::ReplyType::kInteger ? std::to_string(value->integer) : value->string;
+}
+
+// The options of its graph are left out, since they change nothing here.
+void AppendValkeysVector(const resp::Reply& index, std::vector<std::string>* words) {
+  const resp::Reply* const algorithm = index.Find("algorithm");
+  words->push_back(algorithm == nullptr ? "" : ShownValue(*algorithm, "name"));
+  words->insert(words->end(), {"6", "TYPE", ShownValue(index, "data_type")});
+  words->insert(words->end(), {"dim", ShownValue(index, "dimensions")});
+  words->insert(words->end(), {"distance_metric", ShownValue(index, "distance_metric")});
+}
+
+void AppendValkeysField(const resp::Reply& field, std::vector<std::string>* words) {
+  constexpr std::pair<std::string_view, const char*> kFlags[] = {
+      {"CASESENSITIVE", "CASESENSITIVE"},
+      {"SORTABLE", "SORTABLE"},
+      {"UNF", "UNF"},
+      {"NO_STEM", "NOSTEM"},
+      {"WITH_SUFFIX_TRIE", "WITHSUFFIXTRIE"}};
+  const std::string type = ShownValue(field, "type");
+  words->insert(words->end(),
+                {ShownValue(field, "identifier"), "AS", ShownValue(field, "attribute"), type});
+  if (const resp::Reply* const index = field.Find("index")) AppendValkeysVector(*index, words);
+  if (type == "TAG") words->insert(words->end(), {"SEPARATOR", ShownValue(field, "SEPARATOR")});
+  if (type == "TEXT") {
+    const std::string weight = ShownValue(field, "WEIGHT");
+    words->insert(words->end(), {"WEIGHT", weight.empty() ? "1" : weight});
+  }
+  for (const auto& [shown, flag] : kFlags) {
+    if (ShownValue(field, shown) == "1") words->emplace_back(flag);
+  }
+}
+
+// An index without TEXT fields shows none of these.
+void AppendValkeysTextOptions(const resp::Reply& info, std::vector<std::string>* words) {
+  // Some versions add a question mark.
+  constexpr std::string_view kUsualPunctuation = R"(,.<>{}[]"':;!@#$%^&*()-+=~/\|)";
+  if (info.Find("punctuation") == nullptr) return;
+  const std::string punctuation = ShownValue(info, "punctuation");
+  if (punctuation != kUsualPunctuation && punctuation != std::string(kUsualPunctuation) + "?")
+    words->insert(words->end(), {"PUNCTUATION", punctuation});
+  const std::string stem_size = ShownValue(info, "min_stem_size");
+  if (!stem_size.empty() && stem_size != "4")
+    words->insert(words->end(), {"MINSTEMSIZE", stem_size});
+  AppendCounted("STOPWORDS", info.Find("stop_words"), words);
+}
+
 }  // namespace
 
 std::vector<std::vector<std::string>> IndexRequests(const data::IndexDefinitions& from,
@@ -89,20 +143,28 @@ data::IndexDefinition DefinitionFromInfo(std::string name, const resp::Reply& in
       {"score_field", "SCORE_FIELD"},
       {"language_field", "LANGUAGE_FIELD"},
       {"payload_field", "PAYLOAD_FIELD"}};
+  const bool is_valkeys =
+      info.Find("backfill_in_progress") != nullptr && info.Find("index_options") == nullptr;
   data::IndexDefinition index{std::move(name), {}, {}};
   if (const resp::Reply* const definition = info.Find("index_definition")) {
     for (const auto& [shown, option] : kOptions) {
-      const resp::Reply* const value = definition->Find(shown);
-      if (value != nullptr) index.words.insert(index.words.end(), {option, value->string});
+      const bool is_outside = is_valkeys && shown == "default_language";
+      const resp::Reply* const value = is_outside ? info.Find("language") : definition->Find(shown);
+      // Valkey shows a score_field that isn't set as empty.
+      if (value == nullptr || (is_valkeys && value->string.empty())) continue;
+      index.words.insert(index.words.end(), {option, value->string});
     }
     AppendCounted("PREFIX", definition->Find("prefixes"), &index.words);
   }
   AppendStrings(info.Find("index_options"), &index.words);
   AppendCounted("STOPWORDS", info.Find("stopwords_list"), &index.words);
+  if (is_valkeys) AppendValkeysTextOptions(info, &index.words);
   index.words.emplace_back("SCHEMA");
   if (const resp::Reply* const fields = info.Find("attributes")) {
-    for (const resp::Reply& field : fields->elements)
-      AppendIndexField(field.elements, &index.words);
+    for (const resp::Reply& field : fields->elements) {
+      is_valkeys ? AppendValkeysField(field, &index.words)
+                 : AppendIndexField(field.elements, &index.words);
+    }
   }
   AppendStrings(info.Find("aliases"), &index.aliases);
   return index;

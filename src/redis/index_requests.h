@@ -15,6 +15,7 @@ std::vector<std::vector<std::string>> IndexRequests(const data::IndexDefinitions
 
 // The definition that FT.INFO has shown in RESP2; Redis's files have it in no documented form. What
 // Holdfast lacks stays in it, so that FT.CREATE refuses it by name. Redis shows no aliases.
+// Valkey Search's form of the reply is read, too.
 data::IndexDefinition DefinitionFromInfo(std::string name, const resp::Reply& info);
 
 }  // namespace holdfast::redis
