@@ -20,6 +20,7 @@ class Words {
   explicit Words(Span all, std::string_view option = "the command") : rest_(all), option_(option) {}
 
   bool empty() const { return rest_.empty(); }
+  size_t size() const { return rest_.size(); }
   // The option that Take has found last.
   std::string_view option() const { return option_; }
 

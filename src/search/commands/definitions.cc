@@ -74,7 +74,7 @@ void CheckHashTag(std::string_view name, const Schema& schema) {
 
 void Create(Call& call, IndexDefinitions* all) {
   if (call.FindIndex(call.args[1]) != nullptr) throw Error{"Index already exists"};
-  const Schema schema(std::vector<std::string>(call.args.begin() + 2, call.args.end()));
+  const Schema schema(Schema::Portable({call.args.begin() + 2, call.args.end()}));
   // Schema checks this only with TEXT, since a stored definition without it may name any language.
   if (!schema.given.language.empty()) std::ignore = Language(schema.given.language);
   CheckHashTag(call.args[1], schema);
@@ -89,8 +89,9 @@ void Alter(Call& call, IndexDefinitions* all) {
   if (!in.Take("SCHEMA") || !in.Take("ADD")) throw Error{"ERR expected SCHEMA ADD after the index"};
   std::vector<std::string>& words = DefinitionOf(index, all).words;
   words.insert(words.end(), call.args.begin() + 4, call.args.end());
-  const Schema altered(words);
   // The first new word mustn't pass for an option of the last old field.
+  words = Schema::Portable(std::move(words), /*kept=*/index.definition.words.size() + 1);
+  const Schema altered(words);
   const size_t first = index.schema()->fields.size();
   const std::string& word = altered.words[index.definition.words.size()];
   if (altered.fields.size() > first && altered.fields[first].identifier.data() == word.data())

@@ -57,6 +57,9 @@ class CellReader {
     if (kind == json::Kind::kString && (field.has_strings() || field.type == FieldType::kGeo)) {
       return Add(field, json::Unquote(value.text()));
     }
+    if (kind == json::Kind::kString && field.type == FieldType::kVector) {
+      return AddVectorInString(field, value.text());
+    }
     if ((kind == json::Kind::kNumber && field.type == FieldType::kNumeric) ||
         (kind == json::Kind::kBoolean && field.type == FieldType::kTag)) {
       return Add(field, value.text());
@@ -73,6 +76,32 @@ class CellReader {
       return numbers.size() <= field.space.dimensions;
     });
     if (!are_numbers) numbers.clear();
+    return AddNumbers(field, numbers);
+  }
+
+  // Valkey's form, such as "[1.0, 0.5]". As there, needless commas don't count.
+  bool AddVectorInString(const Field& field, std::string_view quoted) {
+    if (!CountBytes(quoted.size())) return false;
+    const std::string text = json::Unquote(quoted);
+    std::string_view rest = Trimmed(text);
+    if (!rest.starts_with('[') || !rest.ends_with(']'))
+      return Fail("a VECTOR field takes no string other than numbers in brackets");
+    rest = rest.substr(1, rest.size() - 2);
+    std::vector<double> numbers;
+    while (!rest.empty() && numbers.size() <= field.space.dimensions) {
+      const std::string_view padded = rest.substr(0, rest.find(','));
+      rest.remove_prefix(std::min(padded.size() + 1, rest.size()));
+      const std::string_view item = Trimmed(padded);
+      if (item.empty()) continue;
+      const std::optional<double> number = ReadNumber(item);
+      if (!number.has_value())
+        return Fail("expected a number in a vector, not '" + Shown(item) + "'");
+      numbers.push_back(*number);
+    }
+    return AddNumbers(field, numbers);
+  }
+
+  bool AddNumbers(const Field& field, std::span<const double> numbers) {
     return CountBytes(field.space.vector_bytes()) &&
            (why = field.space.Append(numbers, &cell)).empty();
   }

@@ -25,7 +25,7 @@ constexpr unsigned kForStrings = BitOf(FieldType::kTag) | BitOf(FieldType::kText
 
 struct FieldFlag {
   std::string_view name;
-  bool Field::*is_set;
+  bool Field::* is_set;
   unsigned types = ~BitOf(FieldType::kVector);
 };
 // In the order of FT.INFO.
@@ -111,6 +111,21 @@ bool TakeFieldOption(Words* in, Field* field) {
   return false;
 }
 
+// Except for NOSTOPWORDS, the options that these two skip ask for what is done anyway, or concern
+// Valkey's own structures.
+void SkipValkeysIndexOption(Words* in) {
+  if (in->TakeAny({"WITHOFFSETS", "NOSTOPWORDS"})) return;
+  if (in->Take("PUNCTUATION"))
+    ThrowUnsupported("PUNCTUATION: a word ends at all ASCII punctuation but _, so leave it out");
+  if (in->Take("MINSTEMSIZE") && in->Next() != "4")
+    ThrowUnsupported("a MINSTEMSIZE other than 4: leave it out, or use NOSTEM");
+}
+
+void SkipValkeysFieldOption(Words* in, const Field& field) {
+  if (field.type == FieldType::kText) in->Take("NOSUFFIXTRIE");
+  if (field.type == FieldType::kVector && in->Take("SORTABLE")) in->Take("UNF");
+}
+
 }  // namespace
 
 std::string_view NameOf(FieldType type) { return kTypeNames[static_cast<size_t>(type)]; }
@@ -127,7 +142,23 @@ std::vector<std::string_view> Field::Flags() const {
   return names;
 }
 
-Schema::Schema(std::vector<std::string> the_words) : words(std::move(the_words)) {
+std::vector<std::string> Schema::Portable(std::vector<std::string> words, size_t kept) {
+  // A field may have the name of one of these options.
+  if (WhyInvalid(words).empty()) return words;
+  const Schema schema(std::move(words), kept);
+  std::vector<std::string> portable;
+  for (size_t i = 0; i < schema.words.size(); ++i) {
+    if (!schema.valkeys_positions_.contains(i)) {
+      portable.push_back(schema.words[i]);
+    } else if (EqualsIgnoreCase(schema.words[i], "NOSTOPWORDS")) {
+      portable.insert(portable.end(), {"STOPWORDS", "0"});
+    }
+  }
+  return portable;
+}
+
+Schema::Schema(std::vector<std::string> the_words, size_t valkeys_from)
+    : words(std::move(the_words)), valkeys_from_(valkeys_from) {
   const std::vector<std::string_view> views(words.begin(), words.end());
   Words in(views);
   while (!in.empty() && !in.Take("SCHEMA")) ParseOption(&in);
@@ -161,7 +192,17 @@ size_t Schema::SlotInFilter(std::string_view name) {
   return filtered.size();
 }
 
+bool Schema::TakeValkeysOption(Words* in, const Field* field) {
+  const size_t begin = words.size() - in->size();
+  if (begin < valkeys_from_) return false;
+  field == nullptr ? SkipValkeysIndexOption(in) : SkipValkeysFieldOption(in, *field);
+  const size_t end = words.size() - in->size();
+  for (size_t i = begin; i < end; ++i) valkeys_positions_.insert(i);
+  return end > begin;
+}
+
 void Schema::ParseOption(Words* in) {
+  if (TakeValkeysOption(in, /*field=*/nullptr)) return;
   in->RefuseAny({"LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD", "TEMPORARY", "SKIPINITIALSCAN",
                  "INDEXALL"});
   if (in->Take("ON")) {
@@ -201,7 +242,7 @@ void Schema::ParseField(Words* in) {
   } else {
     field.separator = ",";
   }
-  while (TakeFieldOption(in, &field)) {
+  while (TakeFieldOption(in, &field) || TakeValkeysOption(in, &field)) {
   }
   if (!by_name_.emplace(field.name, field.position).second) {
     throw Error{"Duplicate field in schema - " + Shown(field.name)};

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "data/objects/object.h"
@@ -64,9 +65,13 @@ struct Source {
 class Schema {
  public:
   // See data::IndexDefinition::words. Throws Error.
-  explicit Schema(std::vector<std::string> the_words);
+  explicit Schema(std::vector<std::string> the_words) : Schema(std::move(the_words), SIZE_MAX) {}
   Schema(const Schema&) = delete;
   Schema& operator=(const Schema&) = delete;
+
+  // The same definition without the options that only Valkey has, which older nodes and a Redis
+  // couldn't read. The first `kept` words stay as they are. Throws Error.
+  static std::vector<std::string> Portable(std::vector<std::string> words, size_t kept = 0);
 
   bool is_json() const { return key_type != data::ObjectType::kHash; }
   bool SortsFolded(const Field& field) const {
@@ -98,11 +103,18 @@ class Schema {
   } given;
 
  private:
+  // Valkey's options are taken from the position `valkeys_from` on.
+  Schema(std::vector<std::string> the_words, size_t valkeys_from);
+
+  // `field`: the one that the option follows; null: it is one of the index.
+  bool TakeValkeysOption(Words* in, const Field* field);
   void ParseOption(Words* in);
   void ParseField(Words* in);
   void PrepareTexts();
   size_t SlotInFilter(std::string_view name);
 
+  const size_t valkeys_from_;
+  absl::flat_hash_set<size_t> valkeys_positions_;  // in `words`
   absl::flat_hash_map<std::string_view, size_t> by_name_;
   std::vector<std::string> own_stop_words_;
 };
