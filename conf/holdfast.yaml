@@ -587,6 +587,10 @@ script-cache-size: 64mb
 # (milliseconds; 0 to 60000; CONFIG SET, for the whole cluster)
 query-timeout: 2000
 
+# The dialect of a search that has no DIALECT of its own. Valkey Search has only dialect 2. (1 to 4;
+# CONFIG SET, for the whole cluster)
+default-dialect: 1
+
 # --- Watching the server ---
 
 # The least important messages to log: debug, verbose, notice, warning or nothing. (CONFIG SET)

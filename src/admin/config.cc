@@ -209,8 +209,10 @@ Result<Pairs> SplitPairs(engine::Args args, Core& first) {
   Pairs pairs;
   for (size_t i = 0; i < args.size(); i += 2) {
     const engine::Option* option = engine::FindOption(args[i]);
-    const bool is_new = option->name.starts_with("cache-");
-    if (is_new && !first.AllRead(kProtocolWithCacheDatabases)) {
+    const bool is_unknown_to_some =
+        (option->name.starts_with("cache-") && !first.AllRead(kProtocolWithCacheDatabases)) ||
+        (option->name == "default-dialect" && !first.AllRead(kProtocolWithLibraries));
+    if (is_unknown_to_some) {
       return Status::InvalidArgument(engine::ConfigSetFailed(
           option->name, "a node of an earlier release doesn't know it: upgrade all nodes first"));
     }

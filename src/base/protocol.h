@@ -110,6 +110,9 @@ inline constexpr uint16_t kProtocolWithParcels = 7;
 inline constexpr uint16_t kProtocolWithCacheDatabases = 7;
 // A request says whether its client is exempt from maxmemory-clients.
 inline constexpr uint16_t kProtocolWithNoEvict = 7;
+// A request names its client's kind of library, and there is the option default-dialect. Leaders of
+// release 0.4.0 would answer their parts of a search in another form and dialect.
+inline constexpr uint16_t kProtocolWithLibraries = 7;
 // ZMPOP … LEASE and IFSCORE. An older leader couldn't acknowledge a job that a newer one has
 // leased.
 inline constexpr uint16_t kProtocolWithLeasedJobs = 7;

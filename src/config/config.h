@@ -249,6 +249,7 @@ struct Config {
 
   // Search
   int64_t query_timeout_ms = 0;
+  int64_t default_dialect = 0;
 
   // Watching the server
   LogLevel log_level = LogLevel::kNotice;

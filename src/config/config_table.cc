@@ -724,6 +724,11 @@ constexpr Option kOptions[] = {
      .meaning = "A search that takes longer ends with an error, unless it has a TIMEOUT of its own. "
                 "0: a minute.",
      .flags = kRuntime | kShared, .min = 0, .max = 60'000, .field = &Config::query_timeout_ms},
+    {.section = kSearch, .name = "default-dialect", .alias = "search-default-dialect",
+     .type = OptionType::kInteger, .default_value = "1",
+     .meaning = "The dialect of a search that has no DIALECT of its own. Valkey Search has only "
+                "dialect 2.",
+     .flags = kRuntime | kShared, .min = 1, .max = 4, .field = &Config::default_dialect},
 
     {.section = kWatching, .name = "log-level", .alias = "loglevel", .type = OptionType::kEnum,
      .default_value = "notice",

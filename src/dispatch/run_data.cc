@@ -29,6 +29,7 @@ void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t 
   request.caller.protocol = client->protocol;
   request.caller.no_touch = client->no_touch;
   if (client->no_evict) request.caller.no_evict = CallerOf(*client).no_evict;
+  if (client->library != LibraryKind::kOther) request.caller.library = CallerOf(*client).library;
   const bool confirm = core->config().reads != Reads::kLocal;
   core->AtPartition(number, [number, confirm, request = std::move(request)](Core& there) mutable {
     there.FindPartition(number)->reads().ReadAsFollower(std::move(request), confirm);

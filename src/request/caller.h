@@ -71,9 +71,18 @@ struct ChangePosition {
   }
 };
 
+// The client libraries that expect the replies of Valkey Search (search/commands/habits.h).
+enum class LibraryKind : uint8_t {
+  kOther,
+  kValkey,  // valkey-py, valkey-go and the like
+  kGlide,   // Valkey GLIDE, in any language
+};
+
 // What a data command may know of the client that sent it.
 struct Caller {
   int protocol = 2;
+  // kOther until all nodes read kProtocolWithLibraries.
+  LibraryKind library = LibraryKind::kOther;
   bool no_touch = false;        // CLIENT NO-TOUCH: reads don't count as accesses
   bool no_evict = false;        // CLIENT NO-EVICT, once all nodes read kProtocolWithNoEvict
   bool in_transaction = false;  // inside EXEC: blocking commands don't block

@@ -24,6 +24,8 @@ constexpr char kWithLosses = 3;
 constexpr char kWithOrigin = 4;
 // In front of those.
 constexpr char kNoEvict = 5;
+constexpr char kFromValkey = 6;
+constexpr char kFromGlide = 7;
 // Flags of a request.
 constexpr uint8_t kNoTouch = 1;
 constexpr uint8_t kResp3 = 2;
@@ -57,11 +59,13 @@ Status ReadVersion(ByteReader* reader, std::string_view what) {
                              std::to_string(version));
 }
 
-constexpr size_t kMostSenderBytes = 2 + sizeof(uint64_t) + 3 * kMostVarintBytes;
+constexpr size_t kMostSenderBytes = 3 + sizeof(uint64_t) + 3 * kMostVarintBytes;
 
 // Returns the end. REQUIRES: there is room for kMostSenderBytes.
 char* PutVersionAndSender(char* at, const PeerRequest& request) {
   if (request.no_evict) *at++ = kNoEvict;
+  if (request.library != LibraryKind::kOther)
+    *at++ = request.library == LibraryKind::kGlide ? kFromGlide : kFromValkey;
   const bool is_plain = request.losses == 0 && request.origin == 0;
   *at++ = is_plain ? char{kVersion} : request.origin == 0 ? kWithLosses : kWithOrigin;
   if (is_plain) return at;
@@ -113,11 +117,23 @@ bool ReadOrigin(ByteReader* reader, PeerRequest* request) {
   return true;
 }
 
+// Skips the next byte if it is this one.
+bool TakeMarker(ByteReader* reader, char marker) {
+  if (!reader->rest().starts_with(marker)) return false;
+  *reader = ByteReader(reader->rest().substr(1));
+  return true;
+}
+
+LibraryKind TakeLibrary(ByteReader* reader) {
+  if (TakeMarker(reader, kFromValkey)) return LibraryKind::kValkey;
+  return TakeMarker(reader, kFromGlide) ? LibraryKind::kGlide : LibraryKind::kOther;
+}
+
 Status ReadVersionAndSender(ByteReader* reader, PeerRequest* request) {
   request->losses = 0;
   request->origin = 0;
-  request->no_evict = reader->rest().starts_with(kNoEvict);
-  if (request->no_evict) *reader = ByteReader(reader->rest().substr(1));
+  request->no_evict = TakeMarker(reader, kNoEvict);
+  request->library = TakeLibrary(reader);
   const bool has_origin = reader->rest().starts_with(kWithOrigin);
   if (!has_origin && !reader->rest().starts_with(kWithLosses))
     return ReadVersion(reader, "request");
@@ -279,6 +295,7 @@ void PeerRequest::FitTo(uint16_t peer_protocol, int64_t now_ms,
                         absl::FunctionRef<int64_t()> wall_ms) {
   if (peer_protocol < kProtocolWithWaited) has_waited = false;
   if (peer_protocol < kProtocolWithNotices) losses = 0;
+  if (peer_protocol < kProtocolWithLibraries) library = LibraryKind::kOther;
   once_limit.reset();
   if (peer_protocol < kProtocolWithRequestLimits) {
     term = 0;
@@ -311,6 +328,7 @@ Caller PeerRequest::MakeCaller() const {
   caller.protocol = protocol;
   caller.no_touch = no_touch;
   caller.no_evict = no_evict;
+  caller.library = library;
   caller.unconfirmed = is_confirmed;
   caller.waited_ms = waited_ms;
   caller.has_waited = has_waited;
@@ -335,6 +353,7 @@ void PeerRequest::SetCaller(const Caller& caller) {
   protocol = caller.protocol;
   no_touch = caller.no_touch;
   no_evict = caller.no_evict;
+  library = caller.library;
   waited_ms = caller.waited_ms;
   has_waited = caller.has_waited;
   functions_revision = caller.functions_revision;

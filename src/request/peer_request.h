@@ -2,7 +2,8 @@
 // Between nodes they are the items kRequest, kReply, kCancel and kNotice of a link
 // (transport/frame.h):
 //
-//   request: u8 version (1; or 3, and varint the sender's losses, not 0; or 4, and varint those
+//   request: [u8 5: NO-EVICT], [u8 6: LibraryKind::kValkey, or 7: LibraryKind::kGlide],
+//            u8 version (1; or 3, and varint the sender's losses, not 0; or 4, and varint those
 //            losses, u64 the origin, not 0, varint unanswered * 2 + asks_notes, and with unanswered
 //            attempts varint to_earlier, not 0),
 //            varint id, partition, epoch, u8 type (+ 128: it has waited,
@@ -115,6 +116,8 @@ struct PeerRequest {
   bool acl_allowed_all = false;  // only for nodes of protocol kProtocolWithRequestLimits or later
   bool no_evict = false;         // see Caller
   bool is_confirmed = false;     // not sent: its sender stands in for a read round
+  // See Caller.
+  LibraryKind library = LibraryKind::kOther;
   // The client may send the request again. Only when all nodes can read what is kept for it
   // (PartitionHost::WhyNoNewRecords).
   std::optional<Once> once;

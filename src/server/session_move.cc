@@ -28,6 +28,7 @@ void Session::Move() {
   moved->protocol = protocol;
   moved->name = name;
   moved->lib_name = lib_name;
+  moved->library = library;
   moved->lib_version = lib_version;
   moved->no_evict = no_evict;
   moved->no_touch = no_touch;
@@ -49,6 +50,7 @@ void Session::Continue(MovedSession moved) {
   protocol = moved.protocol;
   name = std::move(moved.name);
   lib_name = std::move(moved.lib_name);
+  library = moved.library;
   lib_version = std::move(moved.lib_version);
   no_evict = moved.no_evict;
   no_touch = moved.no_touch;

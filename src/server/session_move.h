@@ -27,6 +27,7 @@ struct MovedSession {
   int protocol = 2;
   std::string name;
   std::string lib_name;
+  engine::LibraryKind library = engine::LibraryKind::kOther;
   std::string lib_version;
   bool no_evict = false;
   bool no_touch = false;

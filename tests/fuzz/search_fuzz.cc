@@ -88,9 +88,12 @@ void Try(const std::shared_ptr<const Schema>& shared, const std::vector<std::str
   Work work(look);
   const std::vector<std::string_view> args(words.begin(), words.end());
   const std::string_view option = args.size() > 1 ? args[1] : "";
-  if (option == "LOAD") return Aggregate(ParseAggregation(args, schema), index, segment, &work);
-  ParsedQuery query = option == "EXCEPT" ? ParseIfNone(args, schema)
-                                         : Search(ParseSearch(args, schema), index, segment, &work);
+  constexpr int kDialect = 1;
+  if (option == "LOAD")
+    return Aggregate(ParseAggregation(args, schema, kDialect), index, segment, &work);
+  ParsedQuery query = option == "EXCEPT"
+                          ? ParseIfNone(args, schema)
+                          : Search(ParseSearch(args, schema, kDialect), index, segment, &work);
   const uint64_t found = Matches(query.root, segment, &work).size();
   CHECK(found + Matches(Not(std::move(query.root)), segment, &work).size() ==
         segment.indexed().size());
@@ -110,7 +113,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     return absl::StrSplit(lines[i], '\t');
   };
   try {
-    holdfast::search::Try(std::make_shared<holdfast::search::Schema>(words(0)), words(1), words(2));
+    using holdfast::search::Schema;
+    holdfast::search::Try(std::make_shared<Schema>(Schema::Portable(words(0))), words(1), words(2));
   } catch (const holdfast::search::Error& error) {
     CHECK(!error.text.empty());
     CHECK(!error.text.starts_with("ERR another node") ||

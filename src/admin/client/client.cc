@@ -3,6 +3,7 @@
 
 #include "admin/client/client_list.h"
 #include "admin/client/client_name.h"
+#include "admin/client/library_habits.h"
 #include "admin/rows.h"
 #include "base/numbers.h"
 #include "dispatch/session_context.h"
@@ -58,6 +59,7 @@ void ClientSetinfo(SessionContext& ctx) {
     return;
   }
   *field = ctx.args[3];
+  ctx.client.library = LibraryNamed(ctx.client.lib_name);
   ctx.reply.Ok();
 }
 

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "access/acl_check.h"
+#include "base/numbers.h"
 #include "engine/engine.h"
 
 namespace holdfast::commands {
@@ -43,6 +44,13 @@ bool WaitsForListedNodes(const engine::Client& client) {
 // MASTERS as well, but say who they are before.
 bool TakesForSentinel(const engine::Client& client) {
   return client.asked_masters && client.name.empty() && client.lib_name.empty();
+}
+
+// GLIDE sends names such as GlidePy, GlideJS and GlidePySync(langchain-aws).
+engine::LibraryKind LibraryNamed(std::string_view name) {
+  const std::string lower = ToLower(name);
+  if (lower.starts_with("glide")) return engine::LibraryKind::kGlide;
+  return lower.starts_with("valkey") ? engine::LibraryKind::kValkey : engine::LibraryKind::kOther;
 }
 
 }  // namespace holdfast::commands

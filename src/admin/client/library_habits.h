@@ -14,5 +14,7 @@ bool HidesCluster(engine::SessionContext& ctx);
 bool WaitsForListedNodes(const engine::Client& client);
 // Whether the client looks for a Sentinel here and believes only INFO.
 bool TakesForSentinel(const engine::Client& client);
+// The kind of library that sends this LIB-NAME.
+engine::LibraryKind LibraryNamed(std::string_view name);
 
 }  // namespace holdfast::commands

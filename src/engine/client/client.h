@@ -85,6 +85,7 @@ class Client {
   std::string name;          // CLIENT SETNAME
   std::string lib_name;      // CLIENT SETINFO
   std::string lib_version;
+  LibraryKind library = LibraryKind::kOther;  // what lib_name says
   bool no_evict = false;
   bool no_touch = false;
   bool readonly = false;       // READONLY: this node may answer reads

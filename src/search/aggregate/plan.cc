@@ -19,7 +19,8 @@ std::string_view WithoutAt(std::string_view name) {
 
 class Planner {
  public:
-  explicit Planner(const Schema& schema) : schema_(schema), options_(schema) {}
+  Planner(const Schema& schema, int default_dialect)
+      : schema_(schema), options_(schema, default_dialect) {}
 
   Aggregation Parse(Words::Span args) {
     // Steps need the query's distances and the parameters, which may come after them.
@@ -297,8 +298,8 @@ class Planner {
 
 }  // namespace
 
-Aggregation ParseAggregation(Words::Span args, const Schema& schema) {
-  return Planner(schema).Parse(args);
+Aggregation ParseAggregation(Words::Span args, const Schema& schema, int default_dialect) {
+  return Planner(schema, default_dialect).Parse(args);
 }
 
 }  // namespace holdfast::search

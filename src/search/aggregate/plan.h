@@ -79,6 +79,6 @@ struct Aggregation {
 };
 
 // Takes the query and what follows it. Throws Error.
-Aggregation ParseAggregation(Words::Span args, const Schema& schema);
+Aggregation ParseAggregation(Words::Span args, const Schema& schema, int default_dialect);
 
 }  // namespace holdfast::search

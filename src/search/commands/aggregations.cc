@@ -10,6 +10,7 @@
 #include "search/aggregate/pipeline.h"
 #include "search/commands/call.h"
 #include "search/commands/cursors.h"
+#include "search/commands/habits.h"
 #include "search/commands/parts.h"
 #include "search/commands/results.h"
 #include "search/commands/rows.h"
@@ -71,7 +72,8 @@ std::string UserOf(const engine::Client& client) {
 
 void Aggregate(Call& call) {
   Index& index = call.RequireIndex(call.args[1]);
-  Aggregation parsed = ParseAggregation(call.args.subspan(2), *index.schema());
+  const Habits habits = Habits::Of(call.ctx);
+  Aggregation parsed = ParseAggregation(call.args.subspan(2), *index.schema(), habits.dialect);
   std::optional<Snapshot> taken = call.Select(&parsed.selection);
   if (!taken.has_value()) return;
   // A reply that is inside another can't be taken apart: it has all rows at once.
@@ -80,9 +82,9 @@ void Aggregate(Call& call) {
   if (is_paged || call.IsPart())
     AppendFields(&(head = BeginPart(index.definition)), index.definition.words);
   uint64_t& searches = index.searches_by_dialect[static_cast<size_t>(parsed.selection.dialect) - 1];
-  auto read = [plan = std::move(parsed), head](const Snapshot& snapshot, resp::Writer& any,
-                                               Work* work) {
-    any.ByProtocol([&](resp::Writer& reply) {
+  auto read = [plan = std::move(parsed), head, habits](const Snapshot& snapshot, resp::Writer& any,
+                                                       Work* work) {
+    habits.WriteReadably(any, [&](resp::Writer& reply) {
       Pipeline pipeline(plan, work);
       snapshot.FinderFor(plan.selection, work).ForEach([&pipeline](Hit&& hit) {
         pipeline.Add(hit);
@@ -104,11 +106,13 @@ void MergeAggregation(const Merger& merger) {
   std::vector<std::string> words;
   for (ByteReader& part : merger.parts) words = TakeFromPart<std::vector<std::string>>(&part);
   const Schema schema(std::move(words));
-  const Aggregation plan = ParseAggregation(merger.args.subspan(2), schema);
+  const Habits habits = Habits::Of(merger.client);
+  const Aggregation plan = ParseAggregation(merger.args.subspan(2), schema, habits.dialect);
   if (plan.selection.timeout_ms.has_value()) merger.limit_ms = LimitOf(*plan.selection.timeout_ms);
   Pipeline pipeline(plan, merger.work);
   for (ByteReader& part : merger.parts) pipeline.Merge(&part);
-  if (!plan.cursor.has_value()) return WriteAllRows(&pipeline, merger.reply, merger.work);
+  resp::Writer reply = habits.WriterFor(merger.reply);
+  if (!plan.cursor.has_value()) return WriteAllRows(&pipeline, reply, merger.work);
 
   Cursor cursor{UserOf(merger.client), merger.client.db, schema.prefixes, *plan.cursor};
   cursor.total = pipeline.Finish([&](std::span<const Value> row) {
@@ -119,10 +123,10 @@ void MergeAggregation(const Merger& merger) {
     AppendLengthPrefixed(&cursor.rows, bytes);
     merger.work->HoldOutput(cursor.rows.size());
   });
-  WriteNextPage(&cursor, merger.reply, merger.work);
-  merger.reply.Integer(
-      cursor.is_over() ? 0
-                       : static_cast<int64_t>(KeepCursor(*merger.client.core, std::move(cursor))));
+  WriteNextPage(&cursor, reply, merger.work);
+  reply.Integer(cursor.is_over()
+                    ? 0
+                    : static_cast<int64_t>(KeepCursor(*merger.client.core, std::move(cursor))));
 }
 
 // Where WITHCURSOR turns out to be some option's value, the reply is no part, and passes as it is.
@@ -156,7 +160,8 @@ void ReadOrDeleteCursor(engine::SessionContext& ctx) try {
     }
     if (count > 0) cursor.options.count = count;
     Work work(Work::Never);
-    ctx.reply.ByProtocol([&, begin = cursor.read_bytes](resp::Writer& reply) {
+    const Habits habits = Habits::Of(ctx.client);
+    habits.WriteReadably(ctx.reply, [&, begin = cursor.read_bytes](resp::Writer& reply) {
       cursor.read_bytes = begin;
       WriteNextPage(&cursor, reply, &work);
       reply.Integer(cursor.is_over() ? 0 : static_cast<int64_t>(id));

@@ -10,6 +10,7 @@
 #include "dispatch/session_context.h"
 #include "partition/partition.h"
 #include "search/commands/call.h"
+#include "search/commands/habits.h"
 #include "search/commands/parts.h"
 #include "search/commands/rows.h"
 #include "search/query/matches.h"
@@ -203,9 +204,26 @@ void WriteSizes(const Figures& figures, MapWriter& info) {
   info.Zeros({"offsets_per_term_avg", "offset_bits_per_record_avg"});
 }
 
+// What programs for Valkey ask until an index is built. All three are strings there.
+void WriteValkeysProgress(const Figures& figures, MapWriter& info) {
+  const bool is_built = figures.percent_indexed == 100;
+  info["backfill_in_progress"].Bulk(is_built ? "0" : "1");
+  info["backfill_complete_percent"].Bulk(NumberText(Ratio(figures.percent_indexed, 100)));
+  if (figures.is_paused) return info["state"].Bulk("backfill_paused_by_oom");
+  info["state"].Bulk(is_built ? "ready" : "backfill_in_progress");
+}
+
+// Only Valkey has options, which choose the nodes to ask. Here the leaders always answer.
+bool IsAskedAsAtValkey(engine::Args args, const Habits& habits) {
+  for (Words in(args.subspan(2)); !in.empty();) {
+    if (!in.TakeAny({"LOCAL", "PRIMARY", "CLUSTER"}) && !TakeShardOption(&in)) in.FailUnknown();
+  }
+  return args.size() > 2 || habits.is_for_valkey;
+}
+
 // All of Redis's names, in its order: some clients read by position.
 void WriteInfo(const data::IndexDefinition& definition, const Schema& schema,
-               const Figures& figures, resp::Writer& reply) {
+               const Figures& figures, bool as_at_valkey, resp::Writer& reply) {
   Failures failures;
   for (const Failures& some : figures.failures) failures.Add(some);
   MapWriter info(reply);
@@ -241,12 +259,17 @@ void WriteInfo(const data::IndexDefinition& definition, const Schema& schema,
     map.End();
   }
   info.List("aliases", definition.aliases);
+  if (as_at_valkey) WriteValkeysProgress(figures, info);
   if (figures.is_paused) info["paused"].Simple("maxmemory");
   info.End();
 }
 
 void Info(Call& call) {
-  const Index& index = call.RequireIndex(call.args[1], "Unknown index name");
+  const Habits habits = Habits::Of(call.ctx);
+  const bool as_at_valkey = IsAskedAsAtValkey(call.args, habits);
+  // mem0 creates its index only after an error with Valkey's words.
+  const Index& index = call.RequireIndex(
+      call.args[1], as_at_valkey ? "Unknown index name: not found" : "Unknown index name");
   const Query visible = call.IsOverdue() ? Query() : call.TakeSnapshot().Visible({});
   Figures figures;
   for (const engine::Partition* const partition : call.partitions) {
@@ -260,8 +283,9 @@ void Info(Call& call) {
     if (figures.is_paused) AppendFields(&part, figures.is_paused);
     return call.ctx.reply.Bulk(part);
   }
-  call.ctx.reply.ByProtocol(
-      [&](resp::Writer& reply) { WriteInfo(index.definition, *index.schema(), figures, reply); });
+  habits.WriteReadably(call.ctx.reply, [&](resp::Writer& reply) {
+    WriteInfo(index.definition, *index.schema(), figures, as_at_valkey, reply);
+  });
 }
 
 void MergeInfo(const Merger& merger) {
@@ -274,7 +298,9 @@ void MergeInfo(const Merger& merger) {
   }
   const Schema schema(definition.words);
   figures.failures.resize(schema.fields.size());
-  WriteInfo(definition, schema, figures, merger.reply);
+  const Habits habits = Habits::Of(merger.client);
+  resp::Writer reply = habits.WriterFor(merger.reply);
+  WriteInfo(definition, schema, figures, IsAskedAsAtValkey(merger.args, habits), reply);
 }
 
 void List(Call& call) {
@@ -286,19 +312,20 @@ void List(Call& call) {
     reply.Bulk(definition.name);
     ++count;
   }
-  reply.SetAt(begin, count);
+  // GLIDE's class for clusters joins the replies of all masters, and raises an error at a set.
+  Habits::Of(call.ctx).needs_arrays ? reply.ArrayAt(begin, count) : reply.SetAt(begin, count);
 }
 
 void Config(engine::SessionContext& ctx) {
   if (!EqualsIgnoreCase(ctx.args[1], "GET")) {
     return ctx.Error("ERR Holdfast doesn't support FT.CONFIG " + Shown(ctx.args[1]) +
-                     ": use FT.CONFIG GET, or CONFIG SET query-timeout");
+                     ": use FT.CONFIG GET, or CONFIG SET query-timeout or default-dialect");
   }
   if (ctx.args.size() != 3) return ctx.ErrorArity();
   const std::pair<std::string_view, std::string> options[] = {
       {"TIMEOUT", std::to_string(ctx.core.config().query_timeout_ms)},
       {"ON_TIMEOUT", "fail"},
-      {"DEFAULT_DIALECT", "1"},
+      {"DEFAULT_DIALECT", std::to_string(Habits::Of(ctx.client).dialect)},
       {"MAXSEARCHRESULTS", std::to_string(kMostResults)},
       {"MAXAGGREGATERESULTS", std::to_string(kMostResults)},
       {"MINPREFIX", "1"}};
@@ -315,7 +342,8 @@ void Config(engine::SessionContext& ctx) {
 }
 
 constexpr Row kInfoRows[] = {
-    Row("ft.info", Handler<Info>, 2, kReadonly, IndexName(), "1.0.0", "index",
+    Row("ft.info", Handler<Info>, -2, kReadonly, IndexName(), "1.0.0",
+        "index [LOCAL | PRIMARY | CLUSTER] [ALLSHARDS | SOMESHARDS] [CONSISTENT | INCONSISTENT]",
         "Shows the definition, size and failures of an index", "O(N) for N partitions and fields")
         .Values(ValueUse::kNever)
         .Send(SendWith<MergeInfo>),

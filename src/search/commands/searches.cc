@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "search/commands/call.h"
+#include "search/commands/habits.h"
 #include "search/commands/parts.h"
 #include "search/commands/results.h"
 #include "search/commands/rows.h"
@@ -45,7 +46,7 @@ struct PartHit {
   SortKey key;
   uint64_t remoteness = 0;
   std::string key_name;
-  std::string result;  // in the client's protocol
+  std::string result;  // in the client's form
 
   std::string_view name() const { return key_name; }
   static auto Fields(auto& self) {
@@ -54,7 +55,7 @@ struct PartHit {
 };
 
 void WritePart(std::string part, const SearchRequest& request, const Found& found,
-               resp::Writer& reply, Work* work) {
+               resp::Writer reply, Work* work) {
   const Probe* const nearest = request.selection.query.nearest;
   AppendFields(&part, PartHead{found.total, request.offset, request.count, ResultWidth(request),
                                request.order.descends,
@@ -91,14 +92,16 @@ void MergePages(const Merger& merger) {
   }
   std::vector<PartHit> hits = first.Take();
   const auto page = std::span(hits).subspan(std::min(head.offset, hits.size()));
-  WriteResults(std::min(total, head.nearest.value_or(total)), page.size(), head.width, merger.reply,
-               [&] {
-                 for (PartHit& hit : page) {
-                   merger.work->Step(hit.result.size() / 4);
-                   merger.reply.Raw(std::exchange(hit.result, {}));
-                   merger.work->HoldReply(merger.reply.Mark());
-                 }
-               });
+  // The parts have maps if they were asked for just before the end of an upgrade.
+  const bool has_maps = !page.empty() && page.front().result.starts_with('%');
+  resp::Writer reply = has_maps ? merger.reply : Habits::Of(merger.client).WriterFor(merger.reply);
+  WriteResults(std::min(total, head.nearest.value_or(total)), page.size(), head.width, reply, [&] {
+    for (PartHit& hit : page) {
+      merger.work->Step(hit.result.size() / 4);
+      reply.Raw(std::exchange(hit.result, {}));
+      merger.work->HoldReply(reply.Mark());
+    }
+  });
 }
 
 void WritePage(const SearchRequest& request, const Found& found, resp::Writer& reply, Work* work) {
@@ -114,19 +117,21 @@ void WritePage(const SearchRequest& request, const Found& found, resp::Writer& r
 
 void Search(Call& call) {
   Index& index = call.RequireIndex(call.args[1]);
-  SearchRequest parsed = ParseSearch(call.args.subspan(2), *index.schema());
+  const Habits habits = Habits::Of(call.ctx);
+  SearchRequest parsed = ParseSearch(call.args.subspan(2), *index.schema(), habits.dialect);
   std::optional<Snapshot> taken = call.Select(&parsed.selection);
   if (!taken.has_value()) return;
   uint64_t& searches = index.searches_by_dialect[static_cast<size_t>(parsed.selection.dialect) - 1];
-  auto read = [request = std::move(parsed),
+  auto read = [request = std::move(parsed), habits,
                part = call.IsPart() ? BeginPart(index.definition) : ""](
                   const Snapshot& snapshot, resp::Writer& reply, Work* work) {
     const Probe* const nearest = part.empty() ? nullptr : request.selection.query.nearest;
     const uint64_t most = nearest != nullptr ? nearest->count : request.offset + request.count;
     Ranking ranking(request.order, request.count == 0 ? 0 : most, work);
     const Found found{snapshot.FinderFor(request.selection, work).Rank(&ranking), ranking.Take()};
-    if (!part.empty()) return WritePart(part, request, found, reply, work);
-    reply.ByProtocol([&](resp::Writer& writer) { WritePage(request, found, writer, work); });
+    if (!part.empty()) return WritePart(part, request, found, habits.WriterFor(reply), work);
+    habits.WriteReadably(reply,
+                         [&](resp::Writer& writer) { WritePage(request, found, writer, work); });
   };
   call.Answer(std::move(*taken), std::move(read));
   if (!call.IsPart() || call.ctx.HasSlot(0)) ++searches;
@@ -219,7 +224,7 @@ constexpr Row kSearchRows[] = {
         "[GEOFILTER field longitude latitude radius unit] [INKEYS count name [name ...]] "
         "[RETURN count field [field ...]] [SORTBY field [ASC | DESC]] [LIMIT offset count] "
         "[VERBATIM] [INFIELDS count field [field ...]] [SLOP slop] [INORDER] [LANGUAGE language] "
-        "[SCORER scorer] "
+        "[SCORER scorer] [ALLSHARDS | SOMESHARDS] [CONSISTENT | INCONSISTENT] "
         "[TIMEOUT milliseconds] [PARAMS count name value [name value ...]] [DIALECT dialect]",
         "Counts the keys that match a query, and returns a page of them",
         "O(N) for N keys that its conditions match")

@@ -66,8 +66,8 @@ Query AnyKeyOf(Words::Span names) {
 
 class SearchParser {
  public:
-  SearchParser(Words options, const Schema& schema)
-      : in_(options), schema_(schema), options_(schema) {}
+  SearchParser(Words options, const Schema& schema, int default_dialect)
+      : in_(options), schema_(schema), options_(schema, default_dialect) {}
 
   SearchRequest Parse(std::string_view query) {
     while (!in_.empty()) {
@@ -190,9 +190,13 @@ Words OptionsOf(Words::Span args) {
   throw Error{"ERR the options of a search may have 200,000 arguments and 8 MB at most"};
 }
 
+bool TakeShardOption(Words* in) {
+  return in->TakeAny({"ALLSHARDS", "SOMESHARDS", "CONSISTENT", "INCONSISTENT"});
+}
+
 bool QueryOptions::Take(Words* in) {
   if (in->Take("DIALECT")) {
-    selection_.dialect = settings_.dialect = static_cast<int>(in->Number(1, 4));
+    settings_.dialect = static_cast<int>(in->Number(1, 4));
   } else if (in->Take("PARAMS")) {
     TakeParameters(in, &settings_.parameters);
   } else if (in->Take("TIMEOUT")) {
@@ -218,18 +222,20 @@ bool QueryOptions::Take(Words* in) {
   } else {
     in->RefuseAny({"HIGHLIGHT", "SUMMARIZE", "WITHPAYLOADS", "PAYLOAD", "EXPANDER", "EXPLAINSCORE",
                    "FORMAT", "WITHSCHEMA", "BM25STD_TANH_FACTOR"});
-    return in->TakeAny({"WITHCOUNT", "WITHOUTCOUNT"});  // the count is always exact
+    // The count is always exact.
+    return in->TakeAny({"WITHCOUNT", "WITHOUTCOUNT"}) || TakeShardOption(in);
   }
   return true;
 }
 
 Selection QueryOptions::Select(std::string_view query) {
+  selection_.dialect = settings_.dialect;
   selection_.query = ParseQuery(query, schema_, settings_);
   return std::move(selection_);
 }
 
-SearchRequest ParseSearch(Words::Span args, const Schema& schema) {
-  return SearchParser(OptionsOf(args), schema).Parse(args[0]);
+SearchRequest ParseSearch(Words::Span args, const Schema& schema, int default_dialect) {
+  return SearchParser(OptionsOf(args), schema, default_dialect).Parse(args[0]);
 }
 
 ParsedQuery ParseIfNone(Words::Span args, const Schema& schema) {

@@ -33,10 +33,14 @@ struct Selection {
 };
 
 Words OptionsOf(Words::Span args);
+// Skips one of Valkey's words that allow or forbid a partial answer. Here an answer is whole.
+bool TakeShardOption(Words* in);
 
 class QueryOptions {
  public:
-  explicit QueryOptions(const Schema& schema) : schema_(schema) {}
+  QueryOptions(const Schema& schema, int default_dialect) : schema_(schema) {
+    settings_.dialect = default_dialect;
+  }
 
   // False: the next word is none of them.
   bool Take(Words* in);
@@ -69,7 +73,7 @@ struct SearchRequest {
   bool returns_whole_hash = false;  // after those
 };
 
-SearchRequest ParseSearch(Words::Span args, const Schema& schema);
+SearchRequest ParseSearch(Words::Span args, const Schema& schema, int default_dialect);
 ParsedQuery ParseIfNone(Words::Span args, const Schema& schema);
 
 // The query without the keys of these names.

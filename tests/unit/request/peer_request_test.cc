@@ -178,6 +178,26 @@ TEST_CASE("losses travel only to nodes that read them") {
   CHECK(request.losses == 0);
 }
 
+TEST_CASE("a client's library travels only to nodes that read it") {
+  for (const LibraryKind library : {LibraryKind::kValkey, LibraryKind::kGlide}) {
+    PeerRequest sent = NamedTransaction();
+    sent.no_evict = true;
+    sent.library = library;
+    PeerRequest request;
+    REQUIRE(DecodePeerRequest(EncodePeerRequest(sent), &request).ok());
+    CHECK(request.MakeCaller().library == library);
+    CHECK(request.no_evict);
+    CHECK(request.origin == sent.origin);
+
+    PeerRequest to_older = Transaction();
+    to_older.library = library;
+    to_older.FitTo(kProtocolWithLibraries - 1, 0, [] { return 0; });
+    CHECK(EncodePeerRequest(to_older) == EncodePeerRequest(Transaction()));
+    REQUIRE(DecodePeerRequest(EncodePeerRequest(to_older), &request).ok());
+    CHECK(request.library == LibraryKind::kOther);
+  }
+}
+
 TEST_CASE("a reply asks for a notice, which arrives as it was sent") {
   PeerReply reply = SomeReply();
   reply.asks_ack = true;

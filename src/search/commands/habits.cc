@@ -1,0 +1,37 @@
+#include "search/commands/habits.h"
+
+#include "base/protocol.h"
+#include "engine/client/client_request.h"
+#include "engine/core.h"
+#include "partition/context.h"
+#include "partition/partition.h"
+
+namespace holdfast::search {
+namespace {
+
+constexpr int kValkeysDialect = 2;
+
+Habits HabitsAt(const engine::PartitionHost& node, const engine::Caller& caller) {
+  Habits habits;
+  // All leaders have to read a query alike, and those of release 0.4.0 lack the option.
+  const bool has_older_nodes =
+      node.AllRead(kProtocolWithIndexes) && !node.AllRead(kProtocolWithLibraries);
+  if (!has_older_nodes) habits.dialect = static_cast<int>(node.config().default_dialect);
+  if (caller.library == engine::LibraryKind::kOther || caller.in_script) return habits;
+  habits.is_for_valkey = true;
+  habits.needs_arrays = caller.library == engine::LibraryKind::kGlide && caller.protocol == 3;
+  if (habits.needs_arrays) habits.dialect = kValkeysDialect;
+  return habits;
+}
+
+}  // namespace
+
+Habits Habits::Of(engine::ExecContext& ctx) {
+  return HabitsAt(*ctx.partition().host(), ctx.caller);
+}
+
+Habits Habits::Of(const engine::Client& client) {
+  return HabitsAt(*client.core, engine::CallerOf(client));
+}
+
+}  // namespace holdfast::search
