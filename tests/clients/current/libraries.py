@@ -14,7 +14,7 @@ import functools
 from toolchains import HERE, Program, go, java, node, python
 
 import layouts
-from harness import main, test, wait_for
+from harness import discard_servers, main, test, wait_for
 from nodes import lead_all, node_id
 
 CLASSES = ("ordinary", "cluster", "sentinel")
@@ -105,6 +105,33 @@ def python_redis_py_finds_each_key_once_with_one_master():
         c("CONFIG", "SET", "cluster-one-master", "yes")
     layouts.await_masters(nodes, 1)
     try_library("python_redis_py", layouts.of_nodes(nodes), ONE_MASTER="yes")
+
+
+def for_valkey(name: str, nodes, kind: str, **environment) -> None:
+    """No judge runs these programs, since they need Valkey's modules."""
+    command = [*python("valkey", "valkey_requirements.txt"), HERE / "python/valkey_checks.py", name]
+    with Program(command, NODES=layouts.of_nodes(nodes)[kind], KIND=kind, **environment) as program:
+        program.finish()
+
+
+def for_valkey_on(layout, name: str) -> None:
+    """Each class has a layout of its own, since the programs choose the same names."""
+    for kind in ("ordinary", "cluster"):
+        for_valkey(name, layout(), kind)
+        discard_servers()
+
+
+for library in ("glide", "glide_asyncio", "haystack", "mem0"):
+    register(f"valkey_{library}_on_one_node", for_valkey_on, layouts.one_node, library)
+    register(f"valkey_{library}_with_three_leaders", for_valkey_on, layouts.three_leaders, library)
+
+
+@test(900)
+def valkey_glide_works_with_the_rights_that_the_manual_names():
+    nodes = layouts.one_node()
+    with nodes[0].client() as c:
+        c(*"ACL SETUSER shop on >secret ~item:* +@read +@write +@connection -@dangerous +info +@transaction +ft.cursor".split())
+    for_valkey("glide", nodes, "ordinary", USER_NAME="shop")
 
 
 def node_scenario(module: str, scenario: str, nodes, changes=()) -> None:

@@ -83,14 +83,14 @@ def go() -> list[str]:
 
 
 @functools.cache
-def python() -> list[str]:
-    pinned = HERE / "python/requirements.txt"
+def python(name="python", requirements="requirements.txt") -> list[str]:
+    pinned = HERE / "python" / requirements
 
     def make(folder: Path) -> None:
         run(sys.executable, "-m", "venv", folder)
         run(folder / "bin/pip", "install", "-r", pinned)
 
-    return [str(build("python", [pinned], make) / "bin/python")]
+    return [str(build(name, [pinned], make) / "bin/python")]
 
 
 @functools.cache
