@@ -7,6 +7,7 @@
 #include "cluster/cluster.h"
 #include "cluster/meta/settings.h"
 #include "cluster/repair/repairer.h"
+#include "dispatch/internal_client.h"
 #include "engine/store/stored_groups.h"
 #include "history/readers.h"
 #include "redis/replica_feed.h"
@@ -36,6 +37,14 @@ engine::Colocation Services::ColocateLeaders(engine::Core& core,
                                              bool required) {
   return cluster == nullptr ? engine::Colocation::kSoon
                             : cluster->ColocateLeaders(core, partitions, required);
+}
+
+void Services::RunOwnCommand(engine::Core& core, uint32_t db, std::vector<std::string> args) {
+  const auto client = std::make_shared<engine::InternalClient>(&core);
+  client->db = db;
+  client->Call(std::move(args), [&core, client](const resp::Reply&) {
+    core.RunAfter(0, [client] {});  // it must not end inside its own call
+  });
 }
 
 bool Services::Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) {

@@ -101,6 +101,7 @@ class Services final : public engine::EngineHost {
   void OnReshaped(engine::Core& core) override;
   engine::Colocation ColocateLeaders(engine::Core& core, const std::vector<uint32_t>& partitions,
                                      bool required) override;
+  void RunOwnCommand(engine::Core& core, uint32_t db, std::vector<std::string> args) override;
   bool Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) override;
   void OnStoresWanted(engine::Core& core, uint32_t partition) override;
   void OnBackupItem(uint64_t from, std::string_view bytes) override;

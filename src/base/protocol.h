@@ -118,5 +118,9 @@ inline constexpr uint16_t kProtocolWithLibraries = 7;
 inline constexpr uint16_t kProtocolWithLeasedJobs = 7;
 // Leaders take CLUSTER CANSPARE.
 inline constexpr uint16_t kProtocolWithMayStop = 7;
+// Node heartbeats tell which copies lack their indexes (transport/liveness.h).
+inline constexpr uint16_t kProtocolWithIndexBuilds = 7;
+// Definitions of indexes may have centres (data/index/definition.h).
+inline constexpr uint16_t kProtocolWithCentres = 7;
 
 }  // namespace holdfast

@@ -163,10 +163,20 @@ void Cluster::Listen(net::Socket socket) {
 
 raft::NodeId Cluster::LastingSuccessor(const Side& side, engine::Partition* partition) const {
   const raft::Group& group = partition->replica()->group();
-  const auto best_of = [&](absl::FunctionRef<bool(raft::NodeId)> is_asked) {
+  const auto successor_of = [&](absl::FunctionRef<bool(raft::NodeId)> is_asked) {
     return Successor(group.membership(), *side.view, [&](raft::NodeId peer) {
       return is_asked(peer) && !side.ending.contains(peer) ? group.StatusOf(peer) : std::nullopt;
     });
+  };
+  // A node that is still building its indexes is chosen only if no other one may lead.
+  const auto has_indexes = [&](raft::NodeId peer) {
+    return !LacksIndexes(*side.core, *partition, peer);
+  };
+  const raft::NodeId indexed = successor_of(has_indexes);
+  const bool heeds_indexes = indexed != raft::kNoNode && side.view->plans.MayLead(indexed);
+  const auto best_of = [&](absl::FunctionRef<bool(raft::NodeId)> is_asked) {
+    return successor_of(
+        [&](raft::NodeId peer) { return is_asked(peer) && (!heeds_indexes || has_indexes(peer)); });
   };
   const raft::NodeId best = best_of([](raft::NodeId) { return true; });
   const bool are_spread = std::ranges::any_of(

@@ -76,6 +76,10 @@ class Cluster final : private MetaTable {
   bool IsEnding(const engine::Core& core, raft::NodeId node) const {
     return sides_[core.number()]->ending.contains(node);
   }
+  // Whether that node would fail searches that this one answers, if it led the partition. The core
+  // is the partition's.
+  bool LacksIndexes(const engine::Core& core, engine::Partition& partition,
+                    raft::NodeId node) const;
   // How long messages took to each other node and back. Any thread.
   std::vector<std::pair<raft::NodeId, Durations::Counts>> RoundTrips() const {
     return node_heartbeat_->RoundTrips();
@@ -155,6 +159,9 @@ class Cluster final : private MetaTable {
     RemoteGroups remote_groups;
     net::Timer timer;
     std::unique_ptr<engine::InternalClient> self;
+    // By partition and node: when its heartbeat last said that it has its indexes; 0: it lacks
+    // them.
+    std::map<uint32_t, std::map<raft::NodeId, int64_t>> indexed_at_ms;
   };
 
   // ---- MetaTable

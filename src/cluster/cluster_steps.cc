@@ -38,7 +38,12 @@ void Cluster::TellLiveness(const Side& side) {
     // No leader may count on a node that can't tell what it has confirmed (raft/repair.cc).
     if (group.is_damaged() && group.has_left()) continue;
     const bool leads = group.role() == raft::Role::kLeader;
-    groups.push_back({partition->id(), leads ? group.term() : 0});
+    // A copy that is on its way has its builds ahead.
+    const bool lacks_indexes =
+        partition->indexes().IsBuilding() || side.core->snapshots().Receives(partition->id()) ||
+        (partition->keyspace().has_indexes() && !partition->has_whole_memory());
+    groups.push_back({partition->id(), leads ? group.term() : 0,
+                      lacks_indexes && side.core->AllRead(kProtocolWithIndexBuilds)});
   }
   std::vector<raft::NodeId> linked;
   for (const auto& [id, record] : side.view->nodes) {
@@ -56,7 +61,23 @@ void Cluster::ExchangeLiveness(Side* side) {
                    if (partition == nullptr) return;
                    partition->replica()->NoteAlive(from, role.leads);
                    side->remote_groups.Hear(from, role);
+                   side->indexed_at_ms[role.group][from] =
+                       role.lacks_indexes ? 0 : side->core->clock().MonotonicMs();
                  });
+}
+
+bool Cluster::LacksIndexes(const engine::Core& core, engine::Partition& partition,
+                           raft::NodeId node) const {
+  if (!partition.keyspace().has_indexes() || partition.indexes().IsBuilding()) return false;
+  if (!core.AllRead(kProtocolWithIndexBuilds)) return false;
+  const Side& side = *sides_[core.number()];
+  const auto heard = side.indexed_at_ms.find(partition.id());
+  if (heard == side.indexed_at_ms.end() || !heard->second.contains(node)) return true;
+  // It may have restarted since older news.
+  const int64_t valid_ms =
+      4 * (core.config().heartbeat_interval_ms + static_cast<int64_t>(kTickMs));
+  const int64_t at_ms = heard->second.at(node);
+  return at_ms == 0 || core.clock().MonotonicMs() - at_ms > valid_ms;
 }
 
 void Cluster::Tick(Side* side) {
@@ -109,6 +130,7 @@ void Cluster::OnReshaped(engine::Core& core) {
   const auto is_sealed = [this](const auto& one) { return engine_->map().IsSealed(one.first); };
   std::erase_if(side->unready_ms, is_sealed);
   std::erase_if(side->planned_at_ms, is_sealed);
+  std::erase_if(side->indexed_at_ms, is_sealed);
   side->remote_groups.ForgetGone();
   rebalancer_.TakeView(core, side->view);
 }
@@ -174,11 +196,18 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
              !NeedsPlaces(view, FactorOf(view, config.replication_factor))) {
     step = NextStep(node_, id, engine_->map(), group.membership(), view, status_of);
   }
+  // Searches would fail there. Requests wait for a gathered partition, so that moves all the same.
+  const auto waits_for_indexes = [&] {
+    return step.transfer_to != raft::kNoNode && !view.plans.IsGathered(id) &&
+           LacksIndexes(*side->core, *partition, step.transfer_to);
+  };
+  if (waits_for_indexes()) return {};
   if (!step.nothing()) return step;
   step.is_optional = !view.plans.IsGathered(id) && view.plans.MayLead(node_);
   // Plans still name leaders for a moment after `rebalance no`, and would undo a CLUSTER TRANSFER.
   if (!config.rebalance && step.is_optional) return step;
   step.transfer_to = PlannedLeader(node_, id, group.membership(), view, for_plans);
+  if (waits_for_indexes()) return {};
   if (step.nothing()) return step;
   // Each attempt holds up the partition's writes, and that node may hand it on again.
   const int64_t now_ms = side->core->clock().MonotonicMs();

@@ -523,9 +523,9 @@ void Keyspace::DefineIndexes(bool by_command) {
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) {
     std::unique_ptr<Indexes>& indexes = databases_[i]->indexes;
     if (indexes == nullptr && map_.indexes[i].empty()) continue;
-    if (indexes == nullptr) indexes = std::make_unique<Indexes>();
+    if (indexes == nullptr) indexes = std::make_unique<Indexes>(*databases_[i]);
     std::vector<std::unique_ptr<Index>> gone =
-        indexes->Define(*databases_[i], map_.indexes[i], options_.make_index, by_command);
+        indexes->Define(map_.indexes[i], options_.make_index, by_command);
     for (std::unique_ptr<Index>& dropped : gone) {
       if (options_.retire_index) options_.retire_index(std::move(dropped));
     }

@@ -339,6 +339,7 @@ void Core::AddClient(Client* client) {
 void Core::AddInternalClient(Client* client) { internal_clients_.emplace(client->id, client); }
 
 void Core::RemoveClient(Client* client) {
+  if (client->awaits_search()) forwarding_->router().TellPresence(client->id, Presence::kGone);
   forwarding_->CancelHolding(client->id);
   if (client->lags_in_reading) forwarding_->EndPause(client->id);
   client->CancelWait();

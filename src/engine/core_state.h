@@ -104,7 +104,9 @@ class CoreState : public PartitionHost {
   // Whether clients have to pause their requests: the log, the persister or another core lags,
   // another core evicts for this one, or too many of their requests are queued. The clients are
   // resumed when that is over.
-  bool Overloaded() const;
+  // Without `has_held`, the requests that wait in partitions don't count. It is for a client that
+  // has none there, which would otherwise wait for whatever the others wait for.
+  bool Overloaded(bool has_held = true) const;
   void set_active_expire(bool on) { active_expire_ = on; }
   // Sets the protocol version that all members of the cluster read (base/protocol.h).
   void SetCommonVersion(uint16_t version) { common_version_ = version; }
@@ -201,7 +203,8 @@ class CoreState : public PartitionHost {
   // ---- PartitionHost: calls that need the Core; see engine/core_state_calls.cc.
   std::span<const raft::NodeId> standbys() const final;
   void Deliver(const ReplyAddress& address, std::string bytes) final;
-  void AskWhetherGone(const Caller& caller, absl::AnyInvocable<void()> on_gone) final;
+  void AskPresence(const Caller& caller, absl::AnyInvocable<void(Presence)> done) final;
+  void RunOwnCommand(uint32_t db, std::vector<std::string> args) final;
   void WakeClient(uint64_t client) final;
   void NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) final;
   void PublishKeyEvent(const KeyEvent& event) final;

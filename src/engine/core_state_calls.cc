@@ -38,14 +38,16 @@ void CoreState::Deliver(const ReplyAddress& address, std::string bytes) {
                       deliver = std::move(deliver)]() mutable { deliver(*there); });
 }
 
-void CoreState::AskWhetherGone(const Caller& caller, absl::AnyInvocable<void()> on_gone) {
+void CoreState::AskPresence(const Caller& caller, absl::AnyInvocable<void(Presence)> done) {
   if (caller.client == 0 && caller.link == 0) return;  // the node's own request
-  Post(caller.client_core, [home = &engine_->core(caller.client_core), client = caller.client,
-                            link = caller.link, on_gone = std::move(on_gone)]() mutable {
-    const bool is_there =
-        client != 0 ? home->FindClient(client) != nullptr : home->forwarding().HasCaller(link);
-    if (!is_there) on_gone();
-  });
+  Post(caller.client_core,
+       [home = &engine_->core(caller.client_core), id = caller.client, link = caller.link,
+        request = caller.request_id, done = std::move(done)]() mutable {
+         if (id == 0) return done(home->forwarding().PresenceOf(link, request));
+         const Client* const client = home->FindClient(id);
+         if (client == nullptr) return done(Presence::kGone);
+         done(client->has_closed_its_side() ? Presence::kDoubtful : Presence::kThere);
+       });
 }
 
 void CoreState::WakeClient(uint64_t client) {
@@ -183,6 +185,12 @@ bool CoreState::ColocateLeaders(bool required) {
 void CoreState::RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) {
   AtOwner([request = std::move(request), done = std::move(done)](Core& core) mutable {
     core.forwarding().RunMultiPartition(std::move(request), std::move(done));
+  });
+}
+
+void CoreState::RunOwnCommand(uint32_t db, std::vector<std::string> args) {
+  Post(number_, [&core = engine_->core(number_), db, args = std::move(args)]() mutable {
+    if (!core.draining()) core.engine().host().RunOwnCommand(core, db, std::move(args));
   });
 }
 

@@ -39,6 +39,8 @@ class EngineHost {
   // `required`, the option `rebalance` may forbid it.
   virtual Colocation ColocateLeaders(Core& core, const std::vector<uint32_t>& partitions,
                                      bool required) = 0;
+  // See PartitionHost::RunOwnCommand.
+  virtual void RunOwnCommand(Core& core, uint32_t db, std::vector<std::string> args) = 0;
   // Starts to get copies of these partitions for this node, or keeps them. Call every half second
   // while they are needed. False: there is no room; see kTooMuchToBorrow.
   virtual bool Borrow(Core& core, const std::vector<uint32_t>& partitions) = 0;

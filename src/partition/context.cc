@@ -74,6 +74,7 @@ void ExecContext::RunHandler() {
     if (owner->leadership().leads()) owner->sessions().EndSession(session, now_ms_);
   }
   ended_sessions_.clear();
+  if (caller.in_script && emitted_) home_->indexes().NoteScriptWrite(*this);
   if (failure_.empty() && !too_long_ && !lost_) return;
   blocked_ = false;
   reply.out()->resize(reply_begin_);

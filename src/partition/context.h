@@ -106,8 +106,10 @@ struct Wait {
 };
 
 // Writes a reply (ExecContext::Defer). It calls `give_way` often, which returns whether other
-// requests have run meanwhile, and throws when the reply isn't wanted any more.
-using DeferredJob = absl::AnyInvocable<void(resp::Writer&, absl::FunctionRef<bool()> give_way)>;
+// requests have run meanwhile, and throws when the reply isn't wanted any more. `took_ns` follows
+// the time that it has had. The job of a search may be unwound, and begun again.
+using DeferredJob = absl::AnyInvocable<void(resp::Writer&, const int64_t& took_ns,
+                                            absl::FunctionRef<bool()> give_way)>;
 
 class ExecContext {
  public:
@@ -346,8 +348,9 @@ class ExecContext {
   // Gives way at once, to wait for something. REQUIRES: gives_way(); nothing was changed yet.
   void Pause();
   // For a read that has a snapshot; see partition/fiber/deferred_replies.h. The handler replies
-  // nothing, and returns. REQUIRES: MayDefer().
-  void Defer(DeferredJob job);
+  // nothing, and returns. After the monotonic `deadline_ms` the job runs before all others, and has
+  // to end itself. REQUIRES: MayDefer().
+  void Defer(DeferredJob job, int64_t deadline_ms = INT64_MAX);
   bool MayDefer() const;
 
   // ---- Replies.

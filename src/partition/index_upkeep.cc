@@ -5,15 +5,26 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/protocol.h"
 #include "config/redact.h"
 #include "data/index/indexes.h"
 #include "partition/partition.h"
+#include "request/module.h"
 
 namespace holdfast::engine {
 namespace {
 
-constexpr int64_t kMostForRecentKeysNs = 10'000'000;
+using Use = data::Indexes::Use;
+
+// An index is outrun while its owed keys would take longer than this.
+constexpr int64_t kMostOwedNs = 4'000'000;
+// What the owed keys of all indexes get in a turn.
+constexpr int64_t kMostForOwedKeysNs = 10'000'000;
 constexpr int64_t kBacklogSliceNs = 250'000;
+constexpr int64_t kRestOfLoadsMs = 1000;
+// The pauses after a look for suggestions that has come to its end, and after one that hasn't.
+constexpr int64_t kSuggestionPauseMs = 500;
+constexpr int64_t kShortSuggestionPauseMs = 50;
 // The most keys that a search indexes or expires by itself. For more it waits in the queue.
 constexpr uint64_t kFewKeys = 500;
 // The time that a search may spend on these. It is needed since a few long texts can take longer.
@@ -41,13 +52,32 @@ bool CatchUpBriefly(data::Index& index, const Clock& clock) {
   return index.backlog() == 0;
 }
 
-// Catches up at most `steps` times, and no longer than until this monotonic time.
-void CatchUpUntil(data::Index& index, uint64_t steps, const Clock& clock, int64_t until_ns) {
+bool IsOutrun(const data::Index* index) {
+  return static_cast<int64_t>(index->owed_keys) * index->ns_per_key > kMostOwedNs;
+}
+
+// Indexes the owed keys, no longer than until this monotonic time.
+void PayOwedKeys(data::Index& index, const Clock& clock, int64_t until_ns) {
   CHECK_MSG(!index.is_pinned(), "catching up would make running searches fail");
-  for (uint64_t step = 0; step < steps && clock.MonotonicNs() < until_ns; ++step) {
-    const bool had_work = index.CatchUp();
-    if (!had_work) return;
+  const uint64_t owed = index.owed_keys;
+  const int64_t began_ns = clock.MonotonicNs();
+  int64_t now_ns = began_ns;
+  while (index.owed_keys > 0 && now_ns < until_ns) {
+    index.CatchUp();
+    now_ns = clock.MonotonicNs();
   }
+  const auto paid = static_cast<int64_t>(owed - index.owed_keys);
+  if (paid > 0) index.ns_per_key = (index.ns_per_key + (now_ns - began_ns) / paid) / 2;
+}
+
+// Whether the command may make a key of this type where there is none.
+bool MayCreate(const Command& command, data::ObjectType type) {
+  // As COPY, RENAME and RESTORE.
+  if ((command.acl & kAclKeyspace) != 0) return command.has(kDenyOom);
+  if (type == data::ObjectType::kHash) return (command.acl & kAclHash) != 0;
+  return std::ranges::any_of(Modules(), [&](const Module& module) {
+    return module.type != nullptr && module.type->type == type && (command.acl & module.acl) != 0;
+  });
 }
 
 template <typename Visit>
@@ -97,6 +127,7 @@ void IndexUpkeep::Schedule() {
 bool IndexUpkeep::Tick() {
   wakes_ = !partition_->queue().empty() && partition_->queue().Awaits(awaited::Index());
   Schedule();
+  if (partition_->keyspace().has_indexes()) FollowSuggestion();
   return wakes_;
 }
 
@@ -108,35 +139,36 @@ size_t IndexUpkeep::MostDivided() const {
   return most;
 }
 
+bool IndexUpkeep::IsBuilding() const {
+  bool is_building = false;
+  VisitIndexed(partition_->keyspace(), [&](const data::Database& database) {
+    for (const data::Index* const index : database.indexes->behind()) {
+      is_building |= !index->is_built && !IsPaused(*index);
+    }
+  });
+  return is_building;
+}
+
 void IndexUpkeep::Work() {
   CHECK(scheduled_ != nullptr);
   scheduled_ = nullptr;
   const Clock& clock = host_->clock();
-  const int64_t recent_until_ns = clock.MonotonicNs() + kMostForRecentKeysNs;
+  const int64_t owed_until_ns = clock.MonotonicNs() + kMostForOwedKeysNs;
   bool goes_on = false;
   VisitIndexed(partition_->keyspace(), [&](const data::Database& database) {
     const std::vector<data::Index*>& behind = database.indexes->behind();
+    const int64_t began_ns = clock.MonotonicNs();
     for (data::Index* const index : behind) {
-      const uint64_t recent_keys = std::exchange(index->recent_keys, 0);
-      if (!index->is_pinned()) CatchUpUntil(*index, recent_keys, clock, recent_until_ns);
+      if (index->owed_keys == 0) continue;
+      wakes_ |= IsOutrun(index);
+      PayOwedKeys(*index, clock, owed_until_ns);
+      // A follower holds up no writer, and shouldn't begin to lead by doing so for long.
+      if (!partition_->ready()) index->owed_keys = 0;
+      goes_on |= index->owed_keys > 0;
     }
-    const int64_t until_ns = clock.MonotonicNs() + kBacklogSliceNs;
-    for (data::Index* const index : behind) {
-      if (index->is_pinned()) continue;
-      const bool leads = partition_->ready();
-      if (IsPaused(*index)) {
-        LogPause(*index);
-      } else {
-        CatchUpUntil(*index, UINT64_MAX, clock, until_ns);
-        goes_on |= index->backlog() > 0;
-        if (leads) LoadColdKeys(database, *index);
-      }
-      if (!leads || !IsLate(*index)) {
-        index->late_since_ms = 0;
-      } else if (index->late_since_ms == 0) {
-        index->late_since_ms = clock.MonotonicMs();
-      }
-    }
+    const int64_t now_ns = clock.MonotonicNs();
+    const int64_t until_ns = now_ns + std::max(kBacklogSliceNs, now_ns - began_ns);
+    for (data::Index* const index : behind) goes_on |= WorkOnBacklog(database, *index, until_ns);
     database.indexes->Recount();
   });
   if (wakes_) {
@@ -145,6 +177,26 @@ void IndexUpkeep::Work() {
     partition_->queue().Run();
   }
   if (goes_on) Schedule();
+}
+
+bool IndexUpkeep::WorkOnBacklog(const data::Database& database, data::Index& index,
+                                int64_t until_ns) {
+  const Clock& clock = host_->clock();
+  const bool catches_up = !index.is_pinned() && !IsPaused(index);
+  if (catches_up) {
+    while (clock.MonotonicNs() < until_ns && index.CatchUp()) {
+    }
+    LoadColdKeys(database, index);
+  } else if (!index.is_pinned()) {
+    LogPause(index);
+  }
+  while (index.may_improve() && clock.MonotonicNs() < until_ns) index.Improve();
+  if (!partition_->ready() || !IsLate(index)) {
+    index.late_since_ms = 0;
+  } else if (index.late_since_ms == 0) {
+    index.late_since_ms = clock.MonotonicMs();
+  }
+  return index.may_improve() || (catches_up && index.backlog() > 0);
 }
 
 bool IndexUpkeep::IsPaused(const data::Index& index) const {
@@ -166,30 +218,124 @@ void IndexUpkeep::LogPause(data::Index& index) const {
              partition_->id(), name);
 }
 
-void IndexUpkeep::LoadColdKeys(const data::Database& database, const data::Index& index) {
-  CHECK_MSG(partition_->ready(), "only a leader loads values");
-  if (!partition_->has_whole_memory()) return;
-  const std::vector<const data::Object*> first = index.ColdKeys(1);
+void IndexUpkeep::LoadColdKeys(const data::Database& database, data::Index& index) {
+  if (!index.has_cold_keys()) return;
+  const bool leads = partition_->ready();
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  if (leads ? !partition_->has_whole_memory()
+            : !partition_->follows() || now_ms < index.loads_rest_until_ms) {
+    return;
+  }
   ColdValues& values = partition_->values();
-  if (first.empty()) return;
-  CHECK_MSG(first[0] != nullptr, "a cold row names no key");
   // The next keys are asked for when the last ones have come.
-  if (values.IsLoading(ColdValues::ColdValueOf(database, *first[0]))) return;
+  if (values.IsLoading({index.awaited_value})) return;
+  std::vector<const data::Object*> objects = index.NextColdKeys(kFewKeys);
+  if (objects.empty() && leads) objects = index.NextColdKeys(kFewKeys);
+  if (objects.empty()) {
+    // These keys have changed while they were loaded, and may do so each time.
+    index.loads_rest_until_ms = now_ms + kRestOfLoadsMs;
+    index.is_built |= index.backlog() <= kFewKeys && !index.is_walked();
+    return;
+  }
   std::vector<ColdValue> wanted;
-  for (const data::Object* const object : index.ColdKeys(kFewKeys)) {
+  for (const data::Object* const object : objects) {
     wanted.push_back(ColdValues::ColdValueOf(database, *object));
   }
-  values.WantValues(wanted, nullptr);
+  index.awaited_value = wanted.back().record_key;
+  leads ? values.WantValues(wanted, nullptr) : values.WantWhileFollowing(std::move(wanted));
+}
+
+void IndexUpkeep::FollowSuggestion() {
+  const Clock& clock = host_->clock();
+  const int64_t now_ms = clock.MonotonicMs();
+  if (now_ms < suggestions_at_ms_ || !partition_->ready()) return;
+  if (!host_->WhyNoNewRecords().empty() || !host_->AllRead(kProtocolWithCentres)) return;
+  suggestions_at_ms_ = now_ms + kShortSuggestionPauseMs;
+  const data::Keyspace& keyspace = partition_->keyspace();
+  for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
+    if (keyspace.Logical(db)->indexes == nullptr) continue;
+    for (const std::unique_ptr<data::Index>& index : keyspace.Logical(db)->indexes->all()) {
+      std::vector<std::string> command = index->SuggestCommand(now_ms);
+      if (!command.empty()) return host_->RunOwnCommand(db, std::move(command));
+      if (clock.MonotonicMs() > now_ms + 1) return;
+    }
+  }
+  suggestions_at_ms_ = now_ms + kSuggestionPauseMs;
+}
+
+// ---- Writes
+
+bool IndexUpkeep::Writes(const Request& request, const data::Index& index) const {
+  const data::Keyspace& keyspace = partition_->keyspace();
+  std::vector<int> positions;
+  if (!FindKeys(*request.command, request.args, &positions)) return false;
+  return std::ranges::any_of(positions, [&](int position) {
+    const std::string_view name = request.args[static_cast<size_t>(position)];
+    if (!index.HasPrefixOf(name)) return false;
+    const data::HashedKey key = keyspace.Hash(name);
+    if (!partition_->Owns(key.slot)) return false;
+    const data::Object* const object = keyspace.Logical(request.db)->table.Find(key);
+    return object != nullptr ? index.Covers(*object)
+                             : MayCreate(*request.command, index.key_type());
+  });
+}
+
+bool IndexUpkeep::WritesOutrunIndex(const Request& request) const {
+  const Command& command = *request.command;
+  const data::Keyspace& keyspace = partition_->keyspace();
+  bool writes = false;
+  VisitIndexed(keyspace, [&](const data::Database& database) {
+    for (const data::Index* const index : database.indexes->behind()) {
+      if (writes || !IsOutrun(index)) continue;
+      if (RunsScript(command)) {
+        // It may select any database.
+        const auto written = database.indexes->UsedBy(request.args[1], Use::kWrite);
+        writes = std::ranges::count(written, index) > 0;
+      } else if (keyspace.has_source()) {
+        writes = command.has(kInternal);  // it has many changes of the source
+      } else {
+        writes = &database == keyspace.Logical(request.db) && Writes(request, *index);
+      }
+    }
+  });
+  return writes;
+}
+
+bool IndexUpkeep::MustWaitToWrite(uint32_t db, std::string_view key) const {
+  const data::Keyspace& keyspace = partition_->keyspace();
+  const data::Database& database = *keyspace.Logical(db);
+  if (database.indexes == nullptr) return false;
+  return std::ranges::any_of(database.indexes->behind(), [&](const data::Index* index) {
+    if (!IsOutrun(index) || !index->HasPrefixOf(key)) return false;
+    const data::Object* const object = database.table.Find(keyspace.Hash(key));
+    return object == nullptr || index->Covers(*object);
+  });
+}
+
+void IndexUpkeep::NoteScriptWrite(const ExecContext& context) const {
+  if (!partition_->keyspace().has_indexes()) return;
+  const Request inner{&context.command, context.args, context.db()};
+  const Request* const script = context.script();
+  data::Indexes* const indexes = partition_->keyspace().Logical(inner.db)->indexes.get();
+  if (script == nullptr || indexes == nullptr) return;
+  for (data::Index* const index : indexes->behind()) {
+    // The script's text is hashed each time, so only while it matters.
+    if (IsOutrun(index) && Writes(inner, *index)) {
+      indexes->NoteScript(script->args[1], Use::kWrite, index);
+    }
+  }
 }
 
 // ---- Searches
 
 bool IndexUpkeep::IsLate(const data::Index& index) const {
-  if (index.backlog() > index.recent_keys + kFewKeys || !index.ColdKeys(1).empty()) return true;
+  if (index.backlog() > index.owed_keys + kFewKeys || index.has_cold_keys()) return true;
   return index.backlog() > 0 && IsPaused(index);
 }
 
+// The backlog of a built index needs no limit: it shrinks, however many keys are written.
 bool IndexUpkeep::IsOverdue(const data::Index& index) const {
+  if (index.is_built && !index.has_cold_keys()) return false;
   return index.late_since_ms != 0 && IsLate(index) &&
          host_->clock().MonotonicMs() - index.late_since_ms >=
              host_->config().cluster_retry_timeout_ms;
@@ -209,12 +355,13 @@ bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
       bool waits = false;
       // A script may select any database.
       VisitIndexed(partition_->keyspace(), [&](const data::Database& any) {
-        for (data::Index* const index : any.indexes->SearchedBy(request.args[1])) {
+        for (data::Index* const index : any.indexes->UsedBy(request.args[1], Use::kSearch)) {
           waits |= MustWaitFor(any, *index, /*writes_first=*/true);
         }
       });
       if (waits) return true;
     }
+    if (command.may_write() && WritesOutrunIndex(request)) return true;
     has_written |= command.may_write();
   }
   return false;

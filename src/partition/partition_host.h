@@ -18,6 +18,7 @@
 #include "data/keyspace.h"
 #include "data/store/persist.h"
 #include "data/store/record.h"
+#include "partition/fiber/slices.h"
 #include "partition/memory/cold_value.h"
 #include "partition/memory/parcel.h"
 #include "partition/stats.h"
@@ -116,9 +117,11 @@ class PartitionHost {
   }
   // Hands a finished reply to its client, on whatever core.
   virtual void Deliver(const ReplyAddress& address, std::string bytes) = 0;
-  // Asks the caller's core whether its client, or the link to its node, is gone. If so, that core
-  // calls `on_gone` later, on its own thread.
-  virtual void AskWhetherGone(const Caller&, absl::AnyInvocable<void()> /*on_gone*/) {}
+  // Asks the caller's core whether its client still waits. That core calls `done` later, on its own
+  // thread.
+  virtual void AskPresence(const Caller&, absl::AnyInvocable<void(Presence)> /*done*/) {}
+  // Of the replies that are written in slices on this core.
+  SliceLengths slice_lengths;
   // An event of a key is committed: publishes it to subscribers.
   virtual void PublishKeyEvent(const KeyEvent&) {}
   // Reports that this partition has published all events before these joint ones or, unless
@@ -182,6 +185,8 @@ class PartitionHost {
   // watches are ended at its children.
   virtual void RunMultiPartition(PeerRequest /*request*/,
                                  absl::AnyInvocable<void(PeerReply)> /*done*/) {}
+  // Runs a command as the node's own client, later. Its reply is dropped.
+  virtual void RunOwnCommand(uint32_t /*db*/, std::vector<std::string> /*args*/) {}
   // The command that these arguments are a request of; null without one.
   virtual const Command* FindCommand(Args) const { return nullptr; }
   // Sends a step of a distributed transaction to the partition's leader, after all earlier steps.

@@ -78,6 +78,13 @@ enum class LibraryKind : uint8_t {
   kGlide,   // Valkey GLIDE, in any language
 };
 
+// Whether a client still waits for its reply.
+enum class Presence : uint8_t {
+  kThere,
+  kDoubtful,  // it has closed its side of the connection, and most such clients have closed both
+  kGone,
+};
+
 // What a data command may know of the client that sent it.
 struct Caller {
   int protocol = 2;
@@ -114,6 +121,7 @@ struct Caller {
   std::string_view name;
   uint64_t client = 0;       // its id, when it is connected to this node; 0: to another one
   uint64_t link = 0;         // otherwise the link to its node, as PeerServer names it
+  uint64_t request_id = 0;   // with a link: that of the request on it
   uint32_t client_core = 0;  // the core of that client or link
   // The client may send the request again (request/once.h); valid while the command runs.
   const Once* once = nullptr;

@@ -341,6 +341,7 @@ Caller PeerRequest::MakeCaller() const {
   caller.name = name;
   caller.client = client;
   caller.link = link;
+  caller.request_id = id;
   caller.client_core = client_core;
   if (once.has_value()) caller.once = &*once;
   if (origin != 0) caller.attempt = attempt();

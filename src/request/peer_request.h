@@ -208,7 +208,7 @@ struct PeerReply {
 
 enum class PeerCancelMode : uint8_t {
   kGone = 1,     // the client is gone: no reply
-  kTimeout = 2,  // CLIENT UNBLOCK … TIMEOUT
+  kTimeout = 2,  // CLIENT UNBLOCK … TIMEOUT; for a search, Presence::kDoubtful
   kError = 3,    // CLIENT UNBLOCK … ERROR
 };
 

@@ -149,6 +149,7 @@ bool Session::OnInputEnded() {
   input_ended_ = true;
   last_interaction_ms = core->clock().MonotonicMs();
   if (WaitsForOthers()) LeaveWithoutWaiting();
+  if (awaits_search()) core->forwarding().router().TellPresence(id, engine::Presence::kDoubtful);
   core->ResumeLater(this);
   return true;
 }
@@ -296,7 +297,7 @@ bool Session::MayTake(engine::Args args) {
     return false;
   }
   if (!MayReply()) return false;
-  if (core->Overloaded()) {
+  if (core->Overloaded(/*has_held=*/replies.open_slots() > 0)) {
     stalled_ = true;
     core->WaitUntilCalm(this);
     return false;

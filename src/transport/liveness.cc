@@ -9,14 +9,22 @@ namespace holdfast::transport {
 namespace {
 
 constexpr uint8_t kLivenessVersion = 1;
+constexpr uint8_t kLivenessVersionWithIndexes = 2;
+
+uint8_t VersionFor(const std::vector<GroupLiveness>& liveness) {
+  return std::ranges::any_of(liveness, &GroupLiveness::lacks_indexes) ? kLivenessVersionWithIndexes
+                                                                      : kLivenessVersion;
+}
 
 }  // namespace
 
 std::string EncodeLiveness(const std::vector<GroupLiveness>& liveness) {
-  std::string bytes(1, static_cast<char>(kLivenessVersion));
+  const uint8_t version = VersionFor(liveness);
+  std::string bytes(1, static_cast<char>(version));
   for (const GroupLiveness& role : liveness) {
     AppendVarint(&bytes, role.group);
     AppendVarint(&bytes, role.leads);
+    if (version == kLivenessVersionWithIndexes) bytes.push_back(role.lacks_indexes ? 1 : 0);
   }
   return bytes;
 }
@@ -25,7 +33,7 @@ Status DecodeLiveness(std::string_view bytes, std::vector<GroupLiveness>* livene
   ByteReader reader(bytes);
   uint8_t version;
   if (!reader.ReadByte(&version)) return Status::Corruption("signs of life: they are empty");
-  if (version != kLivenessVersion) {
+  if (version != kLivenessVersion && version != kLivenessVersionWithIndexes) {
     return Status::Unsupported("signs of life: format version " + std::to_string(version));
   }
   liveness->clear();
@@ -35,9 +43,15 @@ Status DecodeLiveness(std::string_view bytes, std::vector<GroupLiveness>* livene
     if (!reader.ReadVarint(&group) || group > UINT32_MAX || !reader.ReadVarint(&role.leads)) {
       return Status::Corruption("signs of life: malformed");
     }
+    uint8_t lacks = 0;
+    if (version == kLivenessVersionWithIndexes && (!reader.ReadByte(&lacks) || lacks > 1)) {
+      return Status::Corruption("signs of life: malformed");
+    }
     role.group = static_cast<uint32_t>(group);
+    role.lacks_indexes = lacks == 1;
     liveness->push_back(role);
   }
+  if (version != VersionFor(*liveness)) return Status::Corruption("signs of life: malformed");
   return Status::Ok();
 }
 

@@ -32,11 +32,14 @@ namespace holdfast::transport {
 struct GroupLiveness {
   uint32_t group = 0;
   uint64_t leads = 0;  // the term in which the sender leads; 0: it doesn't lead
+  // Its copy has yet to build search indexes. Only in a cluster of kProtocolWithIndexBuilds.
+  bool lacks_indexes = false;
 
   bool operator==(const GroupLiveness&) const = default;
 };
 
 // Item kNodeHeartbeat: u8 1 | for each group: varint group, varint leads
+// If any lacks its indexes: u8 2 | for each group: varint group, varint leads, u8 lacks_indexes
 std::string EncodeLiveness(const std::vector<GroupLiveness>& liveness);
 // Corruption for anything that EncodeLiveness doesn't write, Unsupported for another version.
 Status DecodeLiveness(std::string_view bytes, std::vector<GroupLiveness>* liveness);

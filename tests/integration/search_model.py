@@ -1,8 +1,9 @@
-"""A dumb model of two indexes, on hashes and on documents: random changes and queries, answered by a look at all keys."""
+"""Dumb models of indexes, on hashes and on documents: random changes and queries, answered by a look at all keys."""
 
 import fnmatch
 import json
 import math
+import operator
 import random
 import statistics
 import struct
@@ -232,6 +233,64 @@ class Catalog:
         for _ in range(rounds):
             self.fill(c, 5).check(c, 5)
         self.check_keys(c)
+
+
+class Embeddings:
+    """Vectors in a few groups that share a large offset, on the keys e:…. Each metric has an index of its name."""
+
+    DIMENSIONS = 256
+    METRICS = {
+        "L2": distance,
+        "IP": lambda a, b: 1 - sum(map(operator.mul, a, b)),
+        "COSINE": lambda a, b: 1 - sum(map(operator.mul, a, b)) / math.hypot(*a) / math.hypot(*b),
+    }
+
+    def __init__(self, offset: float = 3, seed: int = 1):
+        self.random = random.Random(seed)
+        self.groups = [[self.random.gauss(0, 1) for _ in range(self.DIMENSIONS)] for _ in range(10)]
+        self.move(offset)
+        self.keys: dict[bytes, list[float]] = {}
+
+    def move(self, offset: float) -> None:
+        """For the vectors that are drawn from now on."""
+        self.offset = [self.random.gauss(0, offset) for _ in range(self.DIMENSIONS)]
+
+    def draw(self) -> list[float]:
+        return [a + b + self.random.gauss(0, 2) for a, b in zip(self.offset, self.random.choice(self.groups), strict=True)]
+
+    def create(self, c: Client) -> None:
+        for metric in self.METRICS:
+            c(*f"FT.CREATE {metric} PREFIX 1 e: SCHEMA n TAG v VECTOR HNSW 6 TYPE FLOAT32 DIM {self.DIMENSIONS} DISTANCE_METRIC {metric}".split())
+
+    def change(self, c: Client, count: int, names: int = 600) -> None:
+        requests = []
+        for key in (b"e:%d" % self.random.randrange(names) for _ in range(count)):
+            if self.random.random() < 0.05:
+                self.keys.pop(key, None)
+                requests.append(("DEL", key))
+            else:
+                self.keys[key] = self.draw()
+                requests.append(("HSET", key, "v", floats(self.keys[key])))
+        assert all(isinstance(reply, int) for reply in c.pipeline(requests))
+
+    def are_centred(self, c: Client) -> bool:
+        return all(info(c, metric).get("centred") == [b"v"] for metric in self.METRICS)
+
+    def check(self, c: Client, searches: int = 4) -> None:
+        """A range is whole. Of the ten nearest, few may be missed."""
+        for metric, measure in self.METRICS.items():
+            missed = 0
+            for vector in (self.draw() for _ in range(searches)):
+                distances = {key: measure(vector, other) for key, other in self.keys.items()}
+                keys = sorted(distances, key=distances.get)
+                # The widest gap, so that rounding decides nothing.
+                count = max(range(3, 20), key=lambda at: distances[keys[at]] - distances[keys[at - 1]])
+                radius = (distances[keys[count]] + distances[keys[count - 1]]) / 2
+                options = ("NOCONTENT", "LIMIT", 0, 20, "PARAMS", 2, "v", floats(vector), "DIALECT", 2)
+                if radius >= 0:  # that of a product may not be
+                    equal(set(c("FT.SEARCH", metric, f"@v:[VECTOR_RANGE {radius} $v]", *options)[1:]), set(keys[:count]), metric)
+                missed += len(set(keys[:10]) - set(c("FT.SEARCH", metric, "*=>[KNN 10 @v $v]", *options)[1:]))
+            assert missed <= searches, (metric, missed)
 
 
 def info(c: Client, index: str) -> dict:

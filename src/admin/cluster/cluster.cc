@@ -358,7 +358,8 @@ void ClusterTransfer(ExecContext& ctx) {
   // This command runs on its partition's own thread, never under a core lock.
   engine::CoreState& state = *ctx.partition().host()->core();
   const engine::Core& core = state.engine().core(state.number());
-  if (const cluster::Cluster* const all = ServicesOf(core).cluster) {
+  const cluster::Cluster* const all = ServicesOf(core).cluster;
+  if (all != nullptr) {
     if (all->IsEnding(core, id))
       return ctx.Error("ERR Node " + FormatId(id) + " can't lead: it is stopping");
     const cluster::Plans& plans = all->view(core).plans;
@@ -376,6 +377,9 @@ void ClusterTransfer(ExecContext& ctx) {
   if (status.has_value() && status->snapshot) {
     return ctx.Error("ERR Node " + FormatId(id) +
                      " lacks too much of the log, or is being repaired");
+  }
+  if (status.has_value() && all != nullptr && all->LacksIndexes(core, ctx.partition(), id)) {
+    return ctx.Error("TRYAGAIN Node " + FormatId(id) + " is still building its search indexes");
   }
   switch (ctx.partition().handover().Transfer(id, {})) {
     case raft::Refusal::kNone:

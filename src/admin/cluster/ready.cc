@@ -5,7 +5,8 @@
 //   2  or, where partitions are placed, the partition has lost its majority: most of its voters
 //      can't be reached, and the meta group's leader knows no leader of it either. Another node
 //      would serve no better then. Not with ALL
-//   3  once after its start: this node's copies have what those leaders had
+//   3  once after its start: this node's copies have what those leaders had, and have built their
+//      search indexes
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -65,10 +66,10 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
     home_.RunAfter(kReadyWaitMs, [weak = weak_from_this()] {
       const auto self = weak.lock();
       if (self == nullptr) return;
-      self->Answer(self->missing_ == 0
-                       ? "CLUSTERDOWN this node is still catching up with the leaders"
-                       : "CLUSTERDOWN " + std::to_string(self->missing_) +
-                             " partitions have a leader that doesn't answer");
+      self->Answer(self->missing_ == 0 ? "CLUSTERDOWN this node is still catching up with the "
+                                         "leaders, or building its search indexes"
+                                       : "CLUSTERDOWN " + std::to_string(self->missing_) +
+                                             " partitions have a leader that doesn't answer");
     });
     for (const uint32_t p : led) {
       // Looks at no key, so that it waits for no write, which a full disk may hold up.
@@ -116,7 +117,8 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
         const auto it = ends.find(one->id());
         if (it == ends.end()) return true;
         if (one->awaits_repair()) return false;
-        return !one->has_copy() || one->ready() || one->applied_index() >= it->second;
+        if (!one->has_copy()) return true;
+        return (one->ready() || one->applied_index() >= it->second) && !one->indexes().IsBuilding();
       });
     };
     engine.Gather<bool>(home_, has_all, [self = shared_from_this()](const std::vector<bool>& all) {

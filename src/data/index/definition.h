@@ -2,8 +2,10 @@
 // databases (data/store/record.h), and change with it in all partitions at once.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -15,7 +17,13 @@ struct IndexDefinition {
   std::vector<std::string> words;
   std::vector<std::string> aliases;
   uint64_t id = 0;  // the revision of its creation, which tells it from others of its name
+  // Of the sketches of vectors (search/index/sketches.h), by the position of their field. A field
+  // beyond the end has none, like one with an empty string. Stored apart from the other members.
+  std::vector<std::string> centres = {};
 
+  std::string_view CentreOf(size_t field) const {
+    return field < centres.size() ? centres[field] : std::string_view();
+  }
   static auto Fields(auto& self) { return std::tie(self.name, self.words, self.aliases, self.id); }
   bool operator==(const IndexDefinition&) const = default;
 };

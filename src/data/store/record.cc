@@ -282,6 +282,12 @@ bool DatabaseMap::HasIndexes() const {
   return std::ranges::any_of(indexes, [](const IndexDefinitions& some) { return !some.empty(); });
 }
 
+bool DatabaseMap::HasCentres() const {
+  return std::ranges::any_of(indexes, [](const IndexDefinitions& some) {
+    return std::ranges::any_of(some, [](const auto& index) { return !index.centres.empty(); });
+  });
+}
+
 bool DatabaseMap::IsWide() const {
   for (uint32_t i = kDefaultDatabases; i < kLogicalDatabases; ++i) {
     if (physical[i] != InitialPhysical(i) || IsInMemory(i) || !indexes[i].empty() ||
@@ -292,29 +298,34 @@ bool DatabaseMap::IsWide() const {
 }
 
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map) {
-  const uint8_t format = map.IsWide()             ? kWideFormat
+  const uint8_t format = map.HasCentres()         ? kCentresFormat
+                         : map.IsWide()           ? kWideFormat
                          : map.HasIndexes()       ? kIndexesFormat
                          : !map.histories.empty() ? kHistoriesFormat
                          : map.in_memory != 0     ? kInMemoryFormat
                                                   : kRecordFormat;
   out->push_back(static_cast<char>(format));
-  const uint32_t count = format == kWideFormat ? kLogicalDatabases : kDefaultDatabases;
+  const uint32_t count = format >= kWideFormat ? kLogicalDatabases : kDefaultDatabases;
   for (uint32_t i = 0; i < count; ++i) AppendVarint(out, map.physical[i]);
   AppendVarint(out, map.next);
   if (format >= kInMemoryFormat) AppendVarint(out, map.in_memory);
   if (format >= kHistoriesFormat) AppendHistoryTable(out, map.histories);
   if (format < kIndexesFormat) return;
   for (uint32_t i = 0; i < count; ++i) AppendFields(out, map.indexes[i]);
+  if (format < kCentresFormat) return;
+  for (const IndexDefinitions& definitions : map.indexes) {
+    for (const IndexDefinition& index : definitions) AppendFields(out, index.centres);
+  }
 }
 
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
   ByteReader in(bytes);
   uint8_t format;
   if (!in.ReadByte(&format)) return Status::Corruption("empty databases record");
-  if (format < kRecordFormat || format > kWideFormat)
+  if (format < kRecordFormat || format > kCentresFormat)
     return Status::Unsupported("databases record of a newer format");
   uint64_t number;
-  const uint32_t count = format == kWideFormat ? kLogicalDatabases : kDefaultDatabases;
+  const uint32_t count = format >= kWideFormat ? kLogicalDatabases : kDefaultDatabases;
   *map = DatabaseMap::Initial();
   for (uint32_t& physical : std::span(map->physical).first(count)) {
     if (!in.ReadVarint(&number) || number >= kOwnDatabase) {
@@ -324,6 +335,10 @@ Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
   }
   uint64_t in_memory = 0;
   const auto read = [&in](IndexDefinitions& definitions) { return ReadFields(&in, &definitions); };
+  const auto read_centres = [&in](IndexDefinitions& definitions) {
+    return std::ranges::all_of(definitions,
+                               [&in](auto& index) { return ReadFields(&in, &index.centres); });
+  };
   if (!in.ReadVarint(&number) || number >= kOwnDatabase ||
       (format >= kInMemoryFormat && !in.ReadVarint(&in_memory)) ||
       (format == kInMemoryFormat && in_memory == 0) ||
@@ -331,12 +346,14 @@ Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
       (format == kHistoriesFormat && map->histories.empty()) ||
       (format >= kIndexesFormat &&
        !std::ranges::all_of(std::span(map->indexes).first(count), read)) ||
+      (format == kCentresFormat &&
+       !(std::ranges::all_of(map->indexes, read_centres) && map->HasCentres())) ||
       (format == kIndexesFormat && !map->HasIndexes()) || in_memory >> count != 0 || !in.empty()) {
     return Status::Corruption("databases record is damaged");
   }
   map->in_memory = static_cast<uint32_t>(in_memory);
   map->next = static_cast<uint32_t>(number);
-  if (map->IsWide() != (format == kWideFormat))
+  if (format < kCentresFormat && map->IsWide() != (format == kWideFormat))
     return Status::Corruption("databases record is damaged");
   for (auto at = map->physical.begin(); at != map->physical.end(); ++at) {
     if (!map->WasIssued(*at) || std::find(map->physical.begin(), at, *at) != at) {

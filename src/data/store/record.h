@@ -60,6 +60,7 @@ inline constexpr uint8_t kInMemoryFormat = 2;   // of a DatabaseMap with databas
 inline constexpr uint8_t kHistoriesFormat = 3;  // of a DatabaseMap with histories
 inline constexpr uint8_t kIndexesFormat = 4;    // of a DatabaseMap with search indexes
 inline constexpr uint8_t kWideFormat = 5;       // of a DatabaseMap that IsWide
+inline constexpr uint8_t kCentresFormat = 6;    // of a DatabaseMap that HasCentres
 inline constexpr std::string_view kGarbageValue("\x01", 1);  // of a garbage record: kRecordFormat
 inline constexpr std::string_view kGarbageWithExpiries("\x01x", 2);
 // Every keyspace has so many. The option `databases` says how many of them clients may select.
@@ -173,6 +174,8 @@ struct DatabaseMap {
   std::array<IndexDefinitions, kLogicalDatabases> indexes;  // by SELECT's numbers
 
   bool HasIndexes() const;
+  // Whether any index has IndexDefinition::centres.
+  bool HasCentres() const;
   bool IsInMemory(uint32_t logical) const { return (in_memory >> logical & 1) != 0; }
 
   // Whether a database above kDefaultDatabases differs from Initial(). Otherwise those aren't
@@ -192,7 +195,7 @@ struct DatabaseMap {
 // 0.2.0 can't read, and `in_memory` (varint) follows. With histories it has format 3, and their
 // table follows that. With indexes it has format 4, which 0.3.0 can't read, and ends with each
 // database's definitions (base/fields.h). These formats have 16 databases; format 5 is format 4
-// with 32.
+// with 32. Format 6, which 0.4.0 can't read, is format 5 followed by the centres of each index.
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map);
 // Corruption also when two numbers mean the same database.
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map);

@@ -125,6 +125,11 @@ class Client {
 
   // ---- Holds: a client takes no further request while an earlier one has a hold on it.
   bool is_held() const { return holds_ > 0; }
+  bool awaits_search() const {
+    return is_held() && last_command != nullptr && last_command->searches();
+  }
+  // It sends no more requests, but may still read.
+  virtual bool has_closed_its_side() const { return false; }
   void Hold() { ++holds_; }
   // After the last release the client goes on, later in this turn.
   void Release();

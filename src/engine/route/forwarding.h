@@ -62,7 +62,9 @@ class Forwarding final : public RouterHost {
   void OnItem(uint64_t link, transport::ItemKind kind, std::string_view bytes);
   void OnLinkDown(uint64_t link);
   // Whether the link that PeerServer names so is still up.
-  bool HasCaller(uint64_t caller) const { return server_.HasCaller(caller); }
+  Presence PresenceOf(uint64_t caller, uint64_t request) const {
+    return server_.PresenceOf(caller, request);
+  }
   // Leads or LeaderOf have changed. On every core. `leads`: what Leads was then, whatever it is
   // now.
   void LeaderChanged(uint32_t partition, bool leads);

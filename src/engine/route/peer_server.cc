@@ -200,7 +200,13 @@ Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
   RETURN_IF_ERROR(DecodePeerCancel(bytes, &cancel));
   const auto it = by_link_.find(link);
   if (it == by_link_.end()) return Status::Ok();
-  const Caller& caller = it->second;
+  Caller& caller = it->second;
+  constexpr size_t kMostCancelled = 4096;
+  if (caller.cancelled.size() == kMostCancelled) caller.cancelled.erase(caller.cancelled.begin());
+  if (cancel.mode != PeerCancelMode::kError) {
+    const bool is_gone = cancel.mode == PeerCancelMode::kGone;
+    caller.cancelled[cancel.id] = is_gone ? Presence::kGone : Presence::kDoubtful;
+  }
   if (const auto found = caller.operations.find(cancel.id); found != caller.operations.end()) {
     const std::shared_ptr<Operation> operation = found->second;
     if (cancel.mode == PeerCancelMode::kGone) {
@@ -216,6 +222,14 @@ Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
   forwarding_.AtPartition(
       cancel.partition, [place, cancel](Forwarding& there) { there.CancelForPeer(place, cancel); });
   return Status::Ok();
+}
+
+Presence PeerServer::PresenceOf(uint64_t caller, uint64_t request) const {
+  const auto link = link_of_.find(caller);
+  if (link == link_of_.end()) return Presence::kGone;
+  const std::map<uint64_t, Presence>& cancelled = by_link_.at(link->second).cancelled;
+  const auto it = cancelled.find(request);
+  return it == cancelled.end() ? Presence::kThere : it->second;
 }
 
 void PeerServer::LinkDown(uint64_t link) {

@@ -59,6 +59,8 @@ class PeerServer {
   // Sends what waited for room. True when something still waits.
   bool SendWaiting();
   bool HasCaller(uint64_t caller) const { return !link_of_.empty() && link_of_.contains(caller); }
+  // Of the client whose long read this is.
+  Presence PresenceOf(uint64_t caller, uint64_t request) const;
 
  private:
   struct Unsent {
@@ -77,6 +79,8 @@ class PeerServer {
     absl::flat_hash_map<std::string, uint32_t> watches;
     size_t watch_count = 0;
     std::map<uint64_t, std::shared_ptr<Operation>> operations;  // multi-partition requests, by id
+    // The last requests that were cancelled, by id, with what that says about their clients.
+    std::map<uint64_t, Presence> cancelled;
     int64_t blocked_ms = 0;  // when the last blocking request came; 0: it has none that may wait
   };
 

@@ -651,6 +651,21 @@ bool Router::SendCancel(const Routed& routed) {
                      routed.reply.client);
 }
 
+void Router::TellPresence(uint64_t client, Presence presence) {
+  const auto mode = presence == Presence::kGone ? PeerCancelMode::kGone : PeerCancelMode::kTimeout;
+  std::vector<std::pair<uint64_t, PeerCancel>> cancels;  // by link
+  for (const auto& [id, routed] : sent_) {
+    const std::vector<PeerCommand>& commands = routed->request.commands;
+    if (routed->request.client != client || routed->link == 0 || commands.size() != 1) continue;
+    if (!commands[0].command->searches() || routed->writes()) continue;
+    cancels.push_back({routed->link, {id, routed->request.partition, mode}});
+  }
+  // Without room on the link, the search runs to its end.
+  for (const auto& [link, cancel] : cancels) {
+    (void)host_->Send(link, transport::ItemKind::kCancel, EncodePeerCancel(cancel), client);
+  }
+}
+
 bool Router::Cancel(Routed* routed) {
   CHECK(routed->cancel.has_value());
   if (!busy(routed->request.partition)) return false;

@@ -164,6 +164,9 @@ class Router {
   // Ends a blocking request as Routed::cancel says, or asks its leader to. False: the request is in
   // no lane, or the link takes nothing now.
   bool Cancel(Routed* routed);
+  // Tells the leaders that have searches of this client. Those are answered all the same.
+  // REQUIRES: it isn't kThere.
+  void TellPresence(uint64_t client, Presence presence);
 
   // ---- What happens around it.
   // A partition of this node gives the request back. Its id is its place among those that come

@@ -97,10 +97,10 @@ bool DeferRead(engine::ExecContext& ctx, ReadCall::Handler handler, size_t looke
   }
   // A value that isn't in memory has looked like a missing key.
   if (!ctx.wanted().empty()) return false;
-  ctx.Defer(
-      [kept = std::move(kept), handler](resp::Writer& reply, absl::FunctionRef<bool()> give_way) {
-        DeferredCall(kept, reply, give_way).Answer(handler);
-      });
+  ctx.Defer([kept = std::move(kept), handler](resp::Writer& reply, int64_t,
+                                              absl::FunctionRef<bool()> give_way) {
+    DeferredCall(kept, reply, give_way).Answer(handler);
+  });
   return true;
 }
 

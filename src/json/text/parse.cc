@@ -294,18 +294,26 @@ class Canonicalizer {
   Work* work_ = nullptr;
 };
 
+// Keeps one for this thread, so that its buffers are used again. A command that has given way may
+// go on in another thread. So this must not be inlined: its caller would keep the first thread's
+// address, or skip the initialization in the second.
+[[gnu::noinline]] std::unique_ptr<Canonicalizer> SwapSpare(std::unique_ptr<Canonicalizer> next) {
+  thread_local std::unique_ptr<Canonicalizer> spare;
+  return std::exchange(spare, std::move(next));
+}
+
 }  // namespace
 
 Parsed Parse(std::string_view input, Work* work) {
   constexpr size_t kMostKeptBytes = size_t{256} << 10;
-  // Its buffers are used again. It is taken out meanwhile, since `work` may let other commands in.
-  thread_local std::unique_ptr<Canonicalizer> spare;
   CheckDocumentBytes(input.size());
   work->Allow(input.size());
   work->Step(input.size());
-  auto canonicalizer = spare != nullptr ? std::move(spare) : std::make_unique<Canonicalizer>();
+  // It is taken out meanwhile, since `work` may let other commands in.
+  std::unique_ptr<Canonicalizer> canonicalizer = SwapSpare(nullptr);
+  if (canonicalizer == nullptr) canonicalizer = std::make_unique<Canonicalizer>();
   Parsed parsed = canonicalizer->Run(input, work);
-  if (input.size() <= kMostKeptBytes) spare = std::move(canonicalizer);
+  if (input.size() <= kMostKeptBytes) SwapSpare(std::move(canonicalizer));
   CheckDocumentBytes(parsed.text.size());
   return parsed;
 }

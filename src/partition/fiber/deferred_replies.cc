@@ -1,9 +1,9 @@
 #include "partition/fiber/deferred_replies.h"
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <exception>
+#include <span>
 #include <utility>
 
 #include "base/fiber.h"
@@ -14,13 +14,12 @@
 namespace holdfast::engine {
 namespace {
 
-// A write takes two or three turns, and meets a slice in each.
-constexpr int64_t kDeferredSliceNs = 150'000;
-// So many take turns, each with a stack, and the others wait. Only searches have a common limit for
-// their memory, so other reads are fewer.
+// So many take turns, each with a stack. Only searches have a common limit for their memory, so
+// other reads are fewer. The rest wait, but a search has its first slices all the same: it may be a
+// short one.
 constexpr size_t kMostSearchesAtOnce = 64;
 constexpr size_t kMostOtherReadsAtOnce = 4;
-constexpr int64_t kLookForAbandonedMs = 1000;
+constexpr int64_t kAskPresencesMs = 100;
 
 struct Unwanted {};
 
@@ -97,9 +96,10 @@ struct DeferredReplies::Reply {
   }
 
   // Runs the job for one slice, and returns whether it is over.
-  bool WriteSlice(const Clock& clock) {
+  bool WriteSlice(const Clock& clock, int64_t end_ns) {
     const int64_t begin_ns = clock.MonotonicNs();
-    slice_end_ns = begin_ns + kDeferredSliceNs;
+    slice_end_ns = end_ns;
+    is_wanted = true;
     if (fiber == nullptr) fiber = std::make_unique<Fiber>(kStackBytes);
     const bool is_over =
         fiber->idle() ? fiber->Run([this, &clock] { Write(clock); }) : fiber->Resume();
@@ -111,6 +111,8 @@ struct DeferredReplies::Reply {
   void StopWriting() {
     is_wanted = false;
     if (fiber != nullptr && !fiber->idle()) CHECK(fiber->Resume());
+    fiber = nullptr;
+    std::string().swap(bytes);
   }
 
   // Runs on the fiber.
@@ -118,7 +120,7 @@ struct DeferredReplies::Reply {
     resp::Writer writer(&bytes, caller.get().protocol);
     try {
       const CheckTrap trap;
-      job(writer, [&] {
+      job(writer, took_ns, [&] {
         if (clock.MonotonicNs() < slice_end_ns) return false;
         fiber->Pause();
         if (!is_wanted) throw Unwanted();
@@ -146,8 +148,9 @@ struct DeferredReplies::Reply {
   std::vector<std::shared_ptr<WatchedGate>> gates;  // none for a search
   LongRuns::OnOver done;
   // Set by the thread of the caller's core.
-  const std::shared_ptr<std::atomic<bool>> is_abandoned =
-      std::make_shared<std::atomic<bool>>(false);
+  const std::shared_ptr<std::atomic<Presence>> presence =
+      std::make_shared<std::atomic<Presence>>(Presence::kThere);
+  int64_t deadline_ms = INT64_MAX;  // see ExecContext::Defer
 
   std::unique_ptr<Fiber> fiber;
   bool is_wanted = true;
@@ -161,8 +164,9 @@ DeferredReplies::DeferredReplies(Partition* partition, Account account)
 
 DeferredReplies::~DeferredReplies() = default;
 
-void DeferredReplies::Add(const ExecContext& context, DeferredJob job) {
+void DeferredReplies::Add(const ExecContext& context, DeferredJob job, int64_t deadline_ms) {
   Reply& reply = *replies_.emplace_back(std::make_unique<Reply>(context, std::move(job)));
+  reply.deadline_ms = deadline_ms;
   for (Partition* const partition : reply.partitions) {
     reply.periods.push_back(partition->ready_period());
     reply.kept.push_back(partition->runs().KeepOpen());
@@ -186,42 +190,60 @@ bool DeferredReplies::WhenOver(LongRuns::OnOver& done) {
 
 void DeferredReplies::Schedule() {
   if (replies_.empty() || std::exchange(is_scheduled_, true)) return;
+  scheduled_ns_ = partition_->host()->clock().MonotonicNs();
   partition_->host()->RunSoon([this] { Continue(); });
 }
 
-void DeferredReplies::LookForAbandoned() {
+void DeferredReplies::AskPresences() {
   PartitionHost& host = *partition_->host();
   const int64_t now_ms = host.clock().MonotonicMs();
-  if (now_ms - looked_ms_ < kLookForAbandonedMs) return;
-  looked_ms_ = now_ms;
+  if (now_ms - asked_ms_ < kAskPresencesMs) return;
+  asked_ms_ = now_ms;
   for (const std::unique_ptr<Reply>& reply : replies_) {
-    host.AskWhetherGone(reply->caller.get(),
-                        [is_abandoned = reply->is_abandoned] { *is_abandoned = true; });
+    host.AskPresence(reply->caller.get(),
+                     [known = reply->presence](Presence now) { *known = now; });
   }
 }
 
 size_t DeferredReplies::TakeTurn() {
-  std::array<size_t, kMostSearchesAtOnce + kMostOtherReadsAtOnce> running = {};
-  size_t count = 0;
-  size_t free_for_searches = kMostSearchesAtOnce;
-  size_t free_for_others = kMostOtherReadsAtOnce;
+  const int64_t now_ms = partition_->host()->clock().MonotonicMs();
+  std::vector<size_t> wanted;
+  std::vector<int64_t> took_ns;
+  size_t searches = 0;
+  size_t others = 0;
+  bool has_extra = false;  // a new search beyond the limit
   for (size_t i = 0; i < replies_.size(); ++i) {
-    // It would keep its memory for as long as those before it run.
-    if (*replies_[i]->is_abandoned) return i;
-    size_t& free = replies_[i]->command.searches() ? free_for_searches : free_for_others;
-    if (free == 0) continue;
-    --free;
-    running[count++] = i;
+    const Reply& reply = *replies_[i];
+    // It ends in its next slice, and would keep its memory until then.
+    if (*reply.presence == Presence::kGone || now_ms > reply.deadline_ms) return i;
+    if (!reply.command.searches()) {
+      if (++others > kMostOtherReadsAtOnce) continue;
+    } else if (++searches > kMostSearchesAtOnce) {
+      if (has_extra || reply.took_ns >= kFirstSlicesNs) continue;
+      has_extra = *reply.presence == Presence::kThere;
+    }
+    // Only a search has a timeout that ends its wait.
+    if (*reply.presence == Presence::kDoubtful && reply.command.searches()) continue;
+    wanted.push_back(i);
+    took_ns.push_back(reply.took_ns);
   }
-  return running[turn_++ % count];
+  return wanted.empty() ? 0 : wanted[order_.Next(took_ns)];
+}
+
+bool DeferredReplies::MustStartOver(size_t at) const {
+  const auto is_search = [](const std::unique_ptr<Reply>& one) { return one->command.searches(); };
+  if (at < kMostSearchesAtOnce || !is_search(replies_[at])) return false;
+  const auto older = std::ranges::count_if(std::span(replies_).first(at), is_search);
+  return replies_[at]->took_ns >= kFirstSlicesNs &&
+         std::cmp_greater_equal(older, kMostSearchesAtOnce);
 }
 
 void DeferredReplies::Continue() {
-  LookForAbandoned();
+  AskPresences();
   const size_t at = TakeTurn();
   const std::vector<Partition*> partitions = replies_[at]->partitions;
   partition_->host()->WithCoresLocked(partitions, [&] {
-    if (!RunSlice(replies_[at].get())) return;
+    if (!RunSlice(at)) return;
     std::unique_ptr<Reply> ended = std::move(replies_[at]);
     replies_.erase(replies_.begin() + static_cast<std::ptrdiff_t>(at));
     std::vector<std::string> bytes;
@@ -236,16 +258,23 @@ void DeferredReplies::Continue() {
   Schedule();
 }
 
-bool DeferredReplies::RunSlice(Reply* reply) {
+bool DeferredReplies::RunSlice(size_t at) {
+  Reply* const reply = replies_[at].get();
   if (!reply->MayGoOn()) {
     reply->Refuse();
     return true;
   }
-  if (*reply->is_abandoned) {
+  if (*reply->presence == Presence::kGone) {
     reply->StopWriting();
     reply->bytes = "-ERR the client of this request has left\r\n";
-  } else if (!reply->WriteSlice(partition_->host()->clock())) {
-    return false;
+  } else {
+    const Clock& clock = partition_->host()->clock();
+    SliceLengths& lengths = partition_->host()->slice_lengths;
+    const bool is_over =
+        reply->WriteSlice(clock, lengths.EndOfNext(scheduled_ns_, clock.MonotonicNs()));
+    lengths.NoteEnd(clock.MonotonicNs());
+    if (!is_over && MustStartOver(at)) reply->StopWriting();
+    if (!is_over) return false;
   }
   reply->ReturnClosedGates();
   account_({&reply->command, reply->args.args(), reply->db}, reply->caller.get(), reply->took_ns,
@@ -263,9 +292,9 @@ bool ExecContext::MayDefer() const {
   return home_->ready() && home_->workspace() == nullptr && home_->host_->core() != nullptr;
 }
 
-void ExecContext::Defer(DeferredJob job) {
+void ExecContext::Defer(DeferredJob job, int64_t deadline_ms) {
   CHECK(MayDefer());
-  home_->deferred_.Add(*this, std::move(job));
+  home_->deferred_.Add(*this, std::move(job), deadline_ms);
   deferred_ = true;
 }
 

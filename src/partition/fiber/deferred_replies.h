@@ -2,8 +2,9 @@
 //
 // The command has taken a snapshot, and has its gates. To its partitions it is over, so that it
 // holds up no request, unlike one that is suspended (long_runs.h). Its job then writes the reply in
-// short slices, each under the core locks of those partitions. It is given up within a second when
-// its client, or the link to the client's node, is gone.
+// short slices (slices.h), each under the core locks of those partitions. It is given up when its
+// client, or the link to the client's node, is gone. While the client may be gone, it gets only the
+// slices that no other reply wants.
 //
 // A part of the partition that ran the command, on that one's thread.
 #pragma once
@@ -20,6 +21,7 @@
 #include "partition/context.h"
 #include "partition/exec_result.h"
 #include "partition/fiber/long_runs.h"
+#include "partition/fiber/slices.h"
 
 namespace holdfast::engine {
 
@@ -33,7 +35,7 @@ class DeferredReplies {
   ~DeferredReplies();
 
   // ---- These three follow each other for a request.
-  void Add(const ExecContext& context, DeferredJob job);
+  void Add(const ExecContext& context, DeferredJob job, int64_t deadline_ms);
   // Keeps the request's result, and returns one that says "suspended".
   ExecResult Suspend(ExecResult result);
   // See LongRuns::WhenOver. False: the last request wasn't deferred, and `done` is untouched.
@@ -44,18 +46,21 @@ class DeferredReplies {
 
   void Schedule();
   void Continue();
-  // Has the replies marked that nobody awaits any more, once a second.
-  void LookForAbandoned();
+  // Has each reply marked with the Presence of its client, ten times a second.
+  void AskPresences();
   // The position of the reply that gets the next slice. REQUIRES: there is a reply.
   size_t TakeTurn();
-  // Whether the reply is over.
-  bool RunSlice(Reply* reply);
+  // Whether the reply at this position is over.
+  bool RunSlice(size_t at);
+  // Whether it has to give its stack and memory up, since too many older searches have theirs.
+  bool MustStartOver(size_t at) const;
 
   Partition* const partition_;
   Account account_;
   std::vector<std::unique_ptr<Reply>> replies_;
-  size_t turn_ = 0;
-  int64_t looked_ms_ = 0;  // when LookForAbandoned asked last
+  SliceOrder order_;
+  int64_t asked_ms_ = 0;      // when AskPresences asked last
+  int64_t scheduled_ns_ = 0;  // when the next slice became due
   bool is_scheduled_ = false;
 };
 

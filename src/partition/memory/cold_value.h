@@ -14,6 +14,7 @@ struct ColdValue {
   uint64_t revision = 0;            // of its last change
   uint64_t ends = data::kAllItems;  // of a list: the items that are needed at each end
   data::ListRead list = {};         // those that memory lacks
+  bool by_follower = false;         // see ColdValues::WantWhileFollowing
 };
 
 }  // namespace holdfast::engine

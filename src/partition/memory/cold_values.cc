@@ -15,6 +15,16 @@ namespace {
 // A request that empties an end has to know the position of the next item.
 uint64_t EndsNeededFor(uint64_t used_ends) { return std::min(used_ends + 1, data::kAllItems); }
 
+// Whether the record was read whole, and has the last change that memory knows of.
+bool IsCurrent(const data::StoredRecord& record, const data::Object& object) {
+  if (!record.status.ok() || !record.value.has_value()) return false;
+  data::Meta stored;
+  std::string_view rest;
+  return data::ParseMeta(*record.value, &stored, &rest).ok() &&
+         stored.created == object.created() && stored.revision == object.revision() &&
+         stored.version == object.version();
+}
+
 }  // namespace
 
 Status ReadValues(storage::Store* store, ValueRequest request,
@@ -192,6 +202,11 @@ void ColdValues::Fill(const ColdValue& value, data::StoredRecord* record) {
   const data::ListMiddle* const middle = data::MiddleOf(*object);
   const bool is_middle = value.list.middle.count > 0;
   if (is_middle ? middle == nullptr || *middle != value.list.middle : !object->cold()) return;
+  if (value.by_follower) {
+    const bool is_unchanged =
+        partition_->has_whole_memory() && object->revision() == value.revision;
+    if (!is_unchanged || !IsCurrent(*record, *object)) return;
+  }
   Status status = record->status;
   if (status.ok() && is_middle) {
     keyspace.ChangeMiddle(database, object, [object, record] {
@@ -252,6 +267,12 @@ void ColdValues::WantValues(const std::vector<ColdValue>& wanted, const WaitedKe
     if (waited != nullptr) it->second.waited.push_back(*waited);
   }
   RequestValues(std::move(fresh));
+}
+
+void ColdValues::WantWhileFollowing(std::vector<ColdValue> wanted) {
+  NoteFollowed(partition_->keyspace().max_revision());
+  for (ColdValue& value : wanted) value.by_follower = true;
+  WantValues(wanted, nullptr);
 }
 
 void ColdValues::Wake(const WaitReason& reason) {

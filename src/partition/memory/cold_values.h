@@ -69,6 +69,9 @@ class ColdValues {
   bool IsLoading(const ColdValue& value) const { return loads_.contains(value.record_key); }
   // `waited`: a key whose waiting requests are tried when the values are there; may be null.
   void WantValues(const std::vector<ColdValue>& wanted, const WaitedKey* waited);
+  // WantValues at a follower. Its changes of a cold key go only to the store, so a value is
+  // discarded if its key has changed by the time that it arrives.
+  void WantWhileFollowing(std::vector<ColdValue> wanted);
   // The answer to PartitionHost::LoadValues.
   void TakeValues(LoadedValues loaded);
   // What is being loaded isn't wanted any more. Requests that wait for it ask again.
@@ -81,7 +84,7 @@ class ColdValues {
   // It was replaced by one that holds every effect up to this revision, which may be an earlier
   // one.
   void StoreReplaced(uint64_t revision) { stored_revision_ = revision; }
-  // The partition has followed up to this revision, and leads from now on.
+  // The partition has followed up to this revision.
   void NoteFollowed(uint64_t revision) { followed_revision_ = revision; }
   // It was given the entries up to the partition's applied index.
   void NoteApplied();

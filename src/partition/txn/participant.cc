@@ -61,6 +61,13 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
       return latch->may_wait && !latches.IsStuck(obstacle->id) ? after(*obstacle) : Admission();
     }
     if (latch->writes && host_->StoreIsBehind()) return {Verdict::kStore, origin.Name()};
+    const auto waits_for_index = [this](const TxnKey& key) {
+      return partition_->indexes().MustWaitToWrite(key.db, key.name);
+    };
+    if (latch->writes && keyspace.has_indexes() &&
+        std::ranges::any_of(latch->keys, waits_for_index)) {
+      return {Verdict::kIndex, origin.Name()};
+    }
     if (keyspace.has_cold()) AddMissing(*latch, &admission.missing);
   } else if (std::holds_alternative<TxnSessionKeys>(message.step)) {
     // An intent may give the session a key, and may be acknowledged. The step waits for no latch.

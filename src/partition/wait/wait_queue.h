@@ -119,7 +119,7 @@ struct LatchTurn {
   data::TxnId id;
   auto operator<=>(const LatchTurn&) const = default;
 };
-// A search index may have become ready (partition/index_upkeep.h).
+// A search index may have caught up (partition/index_upkeep.h).
 struct Index {
   auto operator<=>(const Index&) const = default;
 };

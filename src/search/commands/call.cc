@@ -22,10 +22,20 @@ constexpr int64_t kUsualLimitMs = 60'000;
 
 constexpr std::string_view kStillIndexing =
     "TRYAGAIN the index is still being built; nothing was applied";
+constexpr std::string_view kBehindWrites =
+    "TRYAGAIN the index has yet to catch up with many writes; nothing was applied";
 constexpr std::string_view kBuildIsPaused =
     "OOM the index can't be built within 'maxmemory': make room, or drop the index";
 
 struct Defers {};
+
+// An estimate of what a search keeps while it waits: its arguments, and the terms of its query.
+size_t ParsedBytes(engine::Args args) {
+  constexpr size_t kBytesPerQueryByte = 16;
+  size_t bytes = args.size() > 2 ? kBytesPerQueryByte * args[2].size() : 0;
+  for (const std::string_view word : args) bytes += 2 * word.size();
+  return bytes;
+}
 
 std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
   std::vector<engine::Partition*> partitions = ctx.partitions();
@@ -41,7 +51,12 @@ std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
 
 int64_t LimitOf(int64_t timeout_ms) { return timeout_ms == 0 ? kUsualLimitMs : timeout_ms; }
 
-void ThrowTimeout(int64_t limit_ms) {
+void ThrowTimeout(int64_t limit_ms, int64_t ran_ms) {
+  if (ran_ms < limit_ms / 2) {
+    throw Error{"TRYAGAIN Timeout limit was reached after " + std::to_string(limit_ms) +
+                " ms, of which this search has run for " + std::to_string(ran_ms) +
+                ". The core is busy with other requests: send fewer searches at a time"};
+  }
   throw Error{"ERR Timeout limit was reached after " + std::to_string(limit_ms) +
               " ms: use a narrower query or, with FT.SEARCH and FT.AGGREGATE, a longer TIMEOUT. "
               "MULTI and scripts allow 60000 at most"};
@@ -134,6 +149,10 @@ void Call::ThrowBehind(const Index& index) const {
     if (ctx.caller.in_transaction) ctx.Fail(kBuildIsPaused);
     throw Error{std::string(kBuildIsPaused)};
   }
+  if (index.is_built && !index.has_cold_keys()) {
+    if (ctx.caller.in_transaction) ctx.Fail(kBehindWrites);
+    throw Error{std::string(kBehindWrites)};
+  }
   if (ctx.caller.in_transaction) ctx.Fail(kStillIndexing);
   throw Error{"TRYAGAIN the index is still being built, and " +
               std::to_string(static_cast<int>(index.Progress() * 100)) + " % are done"};
@@ -143,7 +162,7 @@ Snapshot Call::TakeSnapshot() {
   if (const engine::Request* const script = ctx.script()) {
     for (engine::Partition* const partition : partitions) {
       data::Indexes& indexes = *partition->keyspace().Logical(ctx.db())->indexes;
-      indexes.NoteScript(script->args[1], indexes.Find(args[1]));
+      indexes.NoteScript(script->args[1], data::Indexes::Use::kSearch, indexes.Find(args[1]));
     }
   }
   Snapshot snapshot(ctx.db(), *FindIndex(args[1]));
@@ -201,7 +220,7 @@ void Call::CatchUp(engine::Partition& partition, Index& index, Snapshot* snapsho
       const int64_t now_ms = partition.host()->clock().MonotonicMs();
       work.Add(now_ms > std::exchange(last_ms, now_ms) ? kStepsAtOnce : kStepsPerIndexedKey);
     }
-    if (!has_cold && index.ColdKeys(1).empty()) return;
+    if (!has_cold && !index.has_cold_keys()) return;
     if (!AskForTime() || IsOutOfTime()) ThrowBehind(index);
     partition.indexes().Schedule();
     ctx.Pause();
@@ -214,7 +233,7 @@ void Call::Answer(Snapshot snapshot, Read read) {
     if (ctx.MayDefer()) throw Defers();
     if (AskForTime()) ctx.GiveWay(steps);
     snapshot.CheckIntact();
-    if (IsOutOfTime()) ThrowTimeout(LimitMs(ctx.gives_way()));
+    if (IsOutOfTime()) ThrowTimeout(LimitMs(ctx.gives_way()), /*ran_ms=*/INT64_MAX);
   };
   try {
     Work work(look, ctx.most_reply_bytes());
@@ -222,24 +241,33 @@ void Call::Answer(Snapshot snapshot, Read read) {
   } catch (const Defers&) {
     ctx.reply.out()->resize(reply_begin_);
   }
-  ctx.Defer([kept = std::move(snapshot), read = std::move(read), began_ms = began_ms_,
-             most_reply_bytes = ctx.most_reply_bytes(), limit_ms = LimitMs(/*gives_way=*/true),
-             &clock = ctx.partition().host()->clock()](resp::Writer& reply,
-                                                       absl::FunctionRef<bool()> give_way) mutable {
-    const auto look_later = [&](uint64_t) {
-      if (!give_way()) return;
+  auto parsed = std::make_unique<Work>(Work::Never);
+  parsed->Hold(ParsedBytes(args));
+  const int64_t limit_ms = LimitMs(/*gives_way=*/true);
+  const int64_t deadline_ms = began_ms_ + limit_ms;
+  const Clock& clock = ctx.partition().host()->clock();
+  auto job = [kept = std::move(snapshot), read = std::move(read), parsed = std::move(parsed),
+              &clock, limit_ms, deadline_ms, most_reply_bytes = ctx.most_reply_bytes(),
+              ran_ms = clock.MonotonicMs() - began_ms_](
+                 resp::Writer& reply, const int64_t& took_ns,
+                 absl::FunctionRef<bool()> give_way) mutable {
+    const auto check = [&] {
       kept.CheckIntact();
-      if (clock.MonotonicMs() - began_ms > limit_ms) ThrowTimeout(limit_ms);
+      if (clock.MonotonicMs() > deadline_ms) ThrowTimeout(limit_ms, ran_ms + took_ns / 1'000'000);
+    };
+    const auto look_later = [&](uint64_t) {
+      if (give_way()) check();
     };
     try {
-      kept.CheckIntact();
+      check();
       Work work(look_later, most_reply_bytes);
       read(kept, reply, &work);
     } catch (const Error& error) {
       std::string().swap(*reply.out());
       reply.Error(error.text);
     }
-  });
+  };
+  ctx.Defer(std::move(job), deadline_ms);
 }
 
 }  // namespace holdfast::search

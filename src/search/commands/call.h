@@ -48,7 +48,7 @@ class Call {
   // The same for a query, which loses the expired keys. Nullopt: the command is over, since it has
   // answered with its frequencies (parts.h).
   std::optional<Snapshot> Select(Selection* selection);
-  // Has `read` write the reply: at once, or in slices if it takes long. It may be begun twice, and
+  // Has `read` write the reply: at once, or in slices if it takes long. It may be begun again, and
   // run after the handler has returned.
   using Read = absl::AnyInvocable<void(const Snapshot&, resp::Writer& reply, Work*)>;
   void Answer(Snapshot snapshot, Read read);
@@ -77,7 +77,8 @@ void Handler(engine::ExecContext& ctx) {
 
 // The time that a search with this TIMEOUT may take.
 int64_t LimitOf(int64_t timeout_ms);
-[[noreturn]] void ThrowTimeout(int64_t limit_ms);
+// `ran_ms`: how much of that time it had the core.
+[[noreturn]] void ThrowTimeout(int64_t limit_ms, int64_t ran_ms);
 [[noreturn]] void ThrowNoRights(uint8_t access);
 
 }  // namespace holdfast::search

@@ -8,6 +8,7 @@
 #include "base/fields.h"
 #include "base/hash.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "partition/partition.h"
 #include "search/commands/call.h"
 #include "search/commands/deletion.h"
@@ -22,6 +23,8 @@ using data::IndexDefinitions;
 // Of all databases together, since each change logs them all.
 constexpr size_t kMostIndexes = 1024;
 constexpr size_t kMostDefinitionBytes = size_t{1} << 20;
+// Apart from those, so that a centre never makes a client's command fail.
+constexpr size_t kMostCentreBytes = size_t{1} << 20;
 
 constexpr std::string_view kUnknownIndex = "Unknown index name";
 
@@ -99,6 +102,38 @@ void Alter(Call& call, IndexDefinitions* all) {
   throw Error{"ERR expected a field after SCHEMA ADD, not the option " + word};
 }
 
+// CLUSTER CENTRE index id field old new
+//
+// Gives the field at this position a new centre (index/sketches.h), if the index has this id and
+// the field the old centre. Leaders send it (Index::SuggestCommand).
+void SetCentre(Call& call, IndexDefinitions* all) {
+  const engine::Args args = call.args.subspan(1);
+  if (!call.ctx.partition().host()->AllRead(kProtocolWithCentres)) {
+    throw Error{std::string(engine::kOldNodes)};
+  }
+  const Index& index = call.RequireIndex(args[1], kUnknownIndex);
+  const std::vector<Field>& fields = index.schema()->fields;
+  uint64_t position = 0;
+  if (!ParseUint64(args[3], &position) || position >= fields.size() ||
+      !fields[position].has_sketches() || !IsCentre(fields[position].space, args[5])) {
+    throw Error{"ERR this is no centre for that field"};
+  }
+  if (args[2] != std::to_string(index.definition.id) ||
+      args[4] != index.definition.CentreOf(position)) {
+    throw Error{"ERR the index or its centre has changed"};
+  }
+  size_t bytes = args[5].size() + position - args[4].size();
+  for (const IndexDefinitions& definitions : call.ctx.partition().keyspace().map().indexes) {
+    for (const IndexDefinition& one : definitions) {
+      for (const std::string& centre : one.centres) bytes += centre.size() + 1;
+    }
+  }
+  if (bytes > kMostCentreBytes) throw Error{"ERR the centres of all indexes may have 1 MB at most"};
+  std::vector<std::string>& centres = DefinitionOf(index, all).centres;
+  centres.resize(std::max<size_t>(centres.size(), position + 1));
+  centres[position] = args[5];
+}
+
 // ---- Aliases
 
 void AddAlias(Call& call, IndexDefinitions* all) {
@@ -162,6 +197,9 @@ constexpr Row kDefinitionRows[] = {
     DefinitionRow("ft.alter", Handler<Define<Alter>>, -5,
                   "index SCHEMA ADD definition [definition ...]", "Adds fields to an index")
         .Flags(kDenyOom),
+    DefinitionRow("cluster|centre", Handler<Define<SetCentre>>, 7, "index id field old new",
+                  "Gives the sketches of a vector field a centre; leaders send this")
+        .Flags(kAdmin | kInternal | kNoscript | kNoMulti),
     DefinitionRow("ft.dropindex", Handler<DropIndex>, -2, "index [DD]",
                   "Removes an index, and with DD its keys")
         .Send(SendDrop)

@@ -42,9 +42,10 @@ struct Figures {
   uint64_t percent_indexed = 100;  // of the slowest
   std::vector<uint64_t> searches;  // by dialect
   std::vector<Failures> failures;  // by field
-  // The build waits for memory. In a part this follows the other fields, and only if it is true:
-  // releases up to 0.4.0 neither write nor read it.
-  bool is_paused = false;
+  // In a part these follow the other fields, and only as far as they aren't empty: releases up to
+  // 0.4.0 neither write nor read them.
+  bool is_paused = false;            // the build waits for memory
+  std::vector<std::string> centred;  // the names of the fields with a centre
 
   void Add(const Figures& more) {
     keys += more.keys;
@@ -260,6 +261,7 @@ void WriteInfo(const data::IndexDefinition& definition, const Schema& schema,
   }
   info.List("aliases", definition.aliases);
   if (as_at_valkey) WriteValkeysProgress(figures, info);
+  if (!figures.centred.empty()) info.List("centred", figures.centred);
   if (figures.is_paused) info["paused"].Simple("maxmemory");
   info.End();
 }
@@ -276,11 +278,16 @@ void Info(Call& call) {
     figures.Add(FiguresOf(*IndexIn(*partition, call.ctx.db(), call.args[1]), visible));
   }
   figures.is_paused = call.IsPaused();
+  for (const Field& field : index.schema()->fields) {
+    if (!index.definition.CentreOf(field.position).empty())
+      figures.centred.emplace_back(field.name);
+  }
   if (call.IsPart()) {
     std::string part = BeginPart(index.definition);
     AppendFields(&part, index.definition);
     AppendFields(&part, figures);
-    if (figures.is_paused) AppendFields(&part, figures.is_paused);
+    if (figures.is_paused || !figures.centred.empty()) AppendFields(&part, figures.is_paused);
+    if (!figures.centred.empty()) AppendFields(&part, figures.centred);
     return call.ctx.reply.Bulk(part);
   }
   habits.WriteReadably(call.ctx.reply, [&](resp::Writer& reply) {
@@ -295,6 +302,7 @@ void MergeInfo(const Merger& merger) {
     definition = TakeFromPart<data::IndexDefinition>(&part);
     figures.Add(TakeFromPart<Figures>(&part));
     if (!part.empty()) figures.is_paused |= TakeFromPart<bool>(&part);
+    if (!part.empty()) figures.centred = TakeFromPart<std::vector<std::string>>(&part);
   }
   const Schema schema(definition.words);
   figures.failures.resize(schema.fields.size());
@@ -312,8 +320,7 @@ void List(Call& call) {
     reply.Bulk(definition.name);
     ++count;
   }
-  // GLIDE's class for clusters joins the replies of all masters, and raises an error at a set.
-  Habits::Of(call.ctx).needs_arrays ? reply.ArrayAt(begin, count) : reply.SetAt(begin, count);
+  reply.SetAt(begin, count);
 }
 
 void Config(engine::SessionContext& ctx) {

@@ -10,13 +10,13 @@
 #include "dispatch/gather.h"
 #include "engine/engine.h"
 #include "partition/fiber/fiber_run.h"
+#include "partition/fiber/slices.h"
 #include "search/commands/call.h"
 
 namespace holdfast::search {
 namespace {
 
 constexpr int kMostAttempts = 8;
-constexpr int64_t kMergeSliceNs = 150'000;
 
 uint64_t FingerprintOf(const data::IndexDefinition& definition) {
   uint64_t fingerprint = Hash64(definition.name, 0);
@@ -47,40 +47,83 @@ class MergeRun {
       return engine::AnswerMultiPartition(run->client_, {}, std::move(run->merged_));
     run->client_->Hold();
     run->fiber_ = std::make_unique<Fiber>(engine::kStackBytes);
-    Continue(std::move(run));
+    // It lives in the task that continues it, and so ends with the core.
+    thread_local std::weak_ptr<Line> of_this_core;
+    if (const std::shared_ptr<Line> line = of_this_core.lock(); line && !line->runs.empty()) {
+      return line->runs.push_back(std::move(run));
+    }
+    auto line = std::make_shared<Line>();
+    of_this_core = line;
+    engine::Core& core = run->core_;
+    line->runs.push_back(std::move(run));
+    Schedule(core, std::move(line));
   }
 
  private:
   struct Stops {};
+  // The merges of one core that take slices, the oldest first.
+  struct Line {
+    std::vector<std::unique_ptr<MergeRun>> runs;
+    engine::SliceOrder order;
+  };
 
-  static void Continue(std::unique_ptr<MergeRun> run) {
-    engine::Core& core = run->core_;
-    if (core.FindClient(run->id_) == nullptr) return;
-    run->slice_end_ns_ = core.clock().MonotonicNs() + kMergeSliceNs;
-    Fiber& fiber = *run->fiber_;
-    if (!(fiber.idle() ? fiber.Run([own = run.get()] { own->Merge(); }) : fiber.Resume())) {
-      return core.RunSoon([run = std::move(run)]() mutable { Continue(std::move(run)); });
+  static void Schedule(engine::Core& core, std::shared_ptr<Line> line) {
+    core.RunSoon([&core, line = std::move(line), due_ns = core.clock().MonotonicNs()] {
+      const size_t at = TakeTurn(line.get());
+      if (!line->runs[at]->RunSlice(due_ns)) return Schedule(core, line);
+      const std::unique_ptr<MergeRun> ended = std::move(line->runs[at]);
+      line->runs.erase(line->runs.begin() + static_cast<std::ptrdiff_t>(at));
+      if (!line->runs.empty()) Schedule(core, line);
+      // Last, since the client's next request may start another merge.
+      ended->Answer();
+    });
+  }
+
+  static size_t TakeTurn(Line* line) {
+    std::vector<int64_t> took_ns;
+    for (const std::unique_ptr<MergeRun>& run : line->runs) {
+      if (run->IsAbandoned() || run->IsOutOfTime()) return took_ns.size();
+      took_ns.push_back(run->took_ns_);
     }
-    engine::AnswerMultiPartition(run->client_, {}, std::move(run->merged_));
-    run->client_->Release();
+    return line->order.Next(took_ns);
+  }
+
+  bool IsAbandoned() const { return core_.FindClient(id_) == nullptr; }
+  bool IsOutOfTime() const { return core_.clock().MonotonicMs() - began_ms_ > limit_ms_; }
+
+  // Returns whether the merge is over.
+  bool RunSlice(int64_t due_ns) {
+    if (IsAbandoned()) return true;
+    const int64_t begin_ns = core_.clock().MonotonicNs();
+    slice_end_ns_ = core_.slice_lengths.EndOfNext(due_ns, begin_ns);
+    const bool is_over = fiber_->idle() ? fiber_->Run([this] { Merge(); }) : fiber_->Resume();
+    const int64_t end_ns = core_.clock().MonotonicNs();
+    core_.slice_lengths.NoteEnd(end_ns);
+    took_ns_ += end_ns - begin_ns;
+    return is_over;
+  }
+
+  void Answer() {
+    if (IsAbandoned()) return;
+    engine::AnswerMultiPartition(client_, {}, std::move(merged_));
+    client_->Release();
   }
 
   // Leaves merged_ empty if it stops.
   void Merge() {
-    int64_t limit_ms = LimitOf(core_.config().query_timeout_ms);
-    const auto look = [&, began_ms = core_.clock().MonotonicMs()](uint64_t steps) {
+    const auto look = [this](uint64_t steps) {
       if (fiber_ == nullptr && steps >= kStepsAtOnce) throw Stops();
       if (fiber_ == nullptr || core_.clock().MonotonicNs() < slice_end_ns_) return;
       fiber_->Pause();
       if (client_ == nullptr) throw Stops();
-      if (core_.clock().MonotonicMs() - began_ms > limit_ms) ThrowTimeout(limit_ms);
+      if (IsOutOfTime()) ThrowTimeout(limit_ms_, took_ns_ / 1'000'000);
     };
     Work work(look, core_.config().MostReplyBytes(client_->no_evict) + engine::kFreeOutputBytes);
     std::vector<ByteReader> parts = parts_;
     resp::Writer writer(&merged_, client_->protocol);
     try {
       for (const std::string& reply : replies_) work.Hold(reply.size());
-      merge_({*client_, args_.args(), parts, writer, &work, limit_ms});
+      merge_({*client_, args_.args(), parts, writer, &work, limit_ms_});
     } catch (const Stops&) {
       merged_.clear();
     } catch (const Error& error) {
@@ -96,7 +139,10 @@ class MergeRun {
   const std::vector<std::string> replies_;
   const std::vector<ByteReader> parts_;  // point into those
   const MergeParts merge_;
+  const int64_t began_ms_ = core_.clock().MonotonicMs();
+  int64_t limit_ms_ = LimitOf(core_.config().query_timeout_ms);
   std::unique_ptr<Fiber> fiber_;
+  int64_t took_ns_ = 0;
   int64_t slice_end_ns_ = 0;
   std::string merged_;
 };

@@ -14,7 +14,7 @@ Index* IndexIn(const engine::Partition& partition, uint32_t db, std::string_view
 }
 
 void Snapshot::Add(const engine::Partition* partition, Index* index) {
-  CHECK_MSG(index->ColdKeys(1).empty(), "a search would miss keys that aren't in memory");
+  CHECK_MSG(!index->has_cold_keys(), "a search would miss keys that aren't in memory");
   if (!index->is_pinned()) index->awaited_since_ms = 0;
   pinned_.push_back({partition, index, index->Pin()});
 }

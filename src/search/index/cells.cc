@@ -106,13 +106,6 @@ class CellReader {
            (why = field.space.Append(numbers, &cell)).empty();
   }
 
-  bool CountWords(const Field& field, std::string_view text) {
-    if ((text_bytes_ += text.size()) <= kShortTextBytes) return true;
-    if (text_bytes_ > kMostTextBytes) return false;
-    ForEachWord(text, [&](std::string_view word) { words_.insert(Hash64(word, field.position)); });
-    return words_.size() <= kMostWords;
-  }
-
   bool CountBytes(size_t bytes) {
     return (bytes_ += bytes) <= kMostCellBytes ||
            Fail("the indexed values of a key may have 8 MB at most");
@@ -124,9 +117,6 @@ class CellReader {
              (why = field.space.AppendBlob(text, &cell)).empty();
     }
     if (!CountBytes(text.size())) return false;
-    if (field.type == FieldType::kText && !CountWords(field, text)) {
-      return Fail("the TEXT fields of a key may have 2 MB and 50,000 different words at most");
-    }
     if (field.type == FieldType::kTag && !field.separator.empty()) {
       values_ += static_cast<size_t>(std::ranges::count(text, field.separator[0]));
     }
@@ -158,8 +148,6 @@ class CellReader {
 
   json::Work work_ = WorkOnDocument();
   size_t bytes_ = 0;
-  size_t text_bytes_ = 0;
-  absl::flat_hash_set<uint64_t> words_;
   size_t values_ = 0;
 };
 
@@ -177,6 +165,26 @@ std::optional<Misfit> ReadCells(const Schema& schema, const data::Collection& va
             : reader.FromHash(field, static_cast<const data::HashObject&>(value));
     if (!fits) return Misfit{field.position, std::move(reader.why)};
     AppendLengthPrefixed(cells, reader.cell);
+  }
+  return std::nullopt;
+}
+
+std::optional<Misfit> CountWords(const Schema& schema, std::string_view cells) {
+  if (cells.size() <= kShortTextBytes) return std::nullopt;
+  size_t bytes = 0;
+  absl::flat_hash_set<uint64_t> words;
+  for (const Field& field : schema.fields) {
+    std::string_view cell = TakeItem(&cells);
+    while (field.type == FieldType::kText && !cell.empty()) {
+      const std::string_view text = TakeItem(&cell);
+      bytes += text.size();
+      if (bytes <= kShortTextBytes) continue;
+      const auto count = [&](std::string_view word) { words.insert(Hash64(word, field.position)); };
+      if (bytes <= kMostTextBytes) ForEachWord(text, count);
+      if (bytes <= kMostTextBytes && words.size() <= kMostWords) continue;
+      return Misfit{field.position,
+                    "the TEXT fields of a key may have 2 MB and 50,000 different words at most"};
+    }
   }
   return std::nullopt;
 }

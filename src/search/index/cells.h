@@ -31,6 +31,8 @@ struct Misfit {
 // Fills `cells`, unless a value is of the wrong kind or size. REQUIRES: it is of the schema's type.
 std::optional<Misfit> ReadCells(const Schema& schema, const data::Collection& value,
                                 std::string* cells);
+// Checks the limits of a key's texts, which ReadCells leaves out since it takes long.
+std::optional<Misfit> CountWords(const Schema& schema, std::string_view cells);
 
 // Whether the key passes the index's FILTER. Throws Error.
 bool PassesFilter(const Schema& schema, const data::Object& object);

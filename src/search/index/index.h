@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,8 +28,7 @@ class Index final : public data::Index {
   // A data::MakeIndex.
   static std::unique_ptr<data::Index> Make(const data::Database& database,
                                            const data::IndexDefinition& definition);
-  Index(const data::Database& database, std::shared_ptr<const Schema> schema)
-      : database_(database), schema_(std::move(schema)) {}
+  Index(const data::Database& database, std::shared_ptr<const Schema> schema);
 
   const std::shared_ptr<const Schema>& schema() const { return schema_; }
   // Null for a side without keys.
@@ -51,23 +51,41 @@ class Index final : public data::Index {
   // ---- data::Index
   data::ObjectType key_type() const override { return schema_->key_type; }
   const std::vector<std::string>& prefixes() const override { return schema_->prefixes; }
-  bool Touch(const data::Object& object) override;
-  bool CatchUp() override;
-  uint64_t backlog() const override;
-  std::vector<const data::Object*> ColdKeys(size_t most) const override;
+  bool has_cold_keys() const override;
+  std::vector<const data::Object*> NextColdKeys(size_t most) override;
+  void Improve() override;
+  bool may_improve() const override;
+  std::vector<std::string> SuggestCommand(int64_t now_ms) override;
   bool is_pinned() const override { return pin_.use_count() > 1; }
   void BreakPins() override;
-  void TakeSide(data::Index* from, size_t side) override;
   size_t MemoryBytes() const override;
   void CheckInvariants() const override;
 
  private:
-  // A walk over all keys of the database.
-  struct Build {
-    uint64_t cursor = 0;
-    uint64_t seen = 0;
+  // When a field's vectors were last sampled for a better centre.
+  struct Sampled {
+    const Field* field;
+    uint64_t vectors = 0;  // that it had then
+    uint64_t updates = 0;  // updates_ then
+    int64_t at_ms = 0;
+    std::optional<std::string> replaced = {};  // the centre for which it found a better one
+    int64_t retry_ms = 0;                      // how long that may take to arrive
   };
 
+  // ---- data::Index
+  bool Touch(const data::Object& object) override;
+  void TakeWalked(std::span<const data::Object* const> objects) override;
+  bool Step() override;
+  uint64_t pending() const override;
+  uint64_t put_off() const override;
+  void TakeSide(data::Index* from, size_t side) override;
+  void OnDefined() override;
+
+  // REQUIRES: the segment of this side has a pending row.
+  void UpdateRow(size_t side);
+  // Up to `most` of the field's `count` vectors, evenly spread over the rows.
+  std::vector<std::string_view> SampleVectors(const Field& field, uint64_t count,
+                                              uint64_t most) const;
   Segment& SegmentOf(const data::Object& object);
   const data::Object* FindKey(std::string_view name) const;
   void KeepOldValue(const data::Object& object);
@@ -78,7 +96,11 @@ class Index final : public data::Index {
   const data::Database& database_;
   const std::shared_ptr<const Schema> schema_;
   std::array<std::unique_ptr<Segment>, 2> segments_;
-  std::optional<Build> build_{Build{0, 0}};
+  // Where NextColdKeys goes on.
+  size_t cold_side_ = 0;
+  RowId cold_row_ = 0;
+  uint64_t updates_ = 0;          // of rows
+  std::vector<Sampled> sampled_;  // for each field with sketches
   std::shared_ptr<char> pin_ = std::make_shared<char>();
   // The values that pinned rows were made from, by name. Only a pending row has one, which is freed
   // when the row catches up.

@@ -28,13 +28,14 @@ bool RowSet::Contains(RowId row) const {
                             : !empty() && row == only_;
 }
 
-void RowSet::ForEach(absl::FunctionRef<bool(RowId)> visit) const {
+void RowSet::ForEachFrom(RowId first, absl::FunctionRef<bool(RowId)> visit) const {
   if (bitmap_ == nullptr) {
-    if (!empty()) visit(only_);
+    if (!empty() && only_ >= first) visit(only_);
     return;
   }
   roaring_uint32_iterator_t at;
   roaring_init_iterator(bitmap_.get(), &at);
+  if (first > 0) roaring_move_uint32_iterator_equalorlarger(&at, first);
   while (at.has_value && visit(at.current_value)) roaring_advance_uint32_iterator(&at);
 }
 

@@ -28,7 +28,8 @@ class RowSet {
   bool empty() const { return size_ == 0; }
   bool Contains(RowId row) const;
   // Visits the rows in rising order until `visit` returns false. It may throw.
-  void ForEach(absl::FunctionRef<bool(RowId)> visit) const;
+  void ForEach(absl::FunctionRef<bool(RowId)> visit) const { ForEachFrom(0, visit); }
+  void ForEachFrom(RowId first, absl::FunctionRef<bool(RowId)> visit) const;
   // Visits them a few at a time, which is quicker.
   static constexpr size_t kBatch = 256;
   void ForEachBatch(absl::FunctionRef<void(std::span<const RowId>)> visit) const;

@@ -11,6 +11,10 @@
 namespace holdfast::search {
 namespace {
 
+// A tree with fewer entries stays in the cache.
+constexpr size_t kLargeTree = 4096;
+constexpr size_t kSketchesAtOnce = 8;
+
 size_t HeapBytes(const std::string& text) {
   return text.size() > std::string().capacity() ? text.size() + 8 : 0;
 }
@@ -34,7 +38,7 @@ Segment::Segment(const Schema& schema, uint64_t hash_seed)
     Column& column = columns_[field.position];
     if (field.type == FieldType::kNumeric || field.type == FieldType::kGeo)
       column.numbers = std::make_unique<data::NumberTree>();
-    if (field.has_sketches()) column.sketches = std::make_unique<Sketches>(field.space);
+    if (field.has_sketches()) column.sketches = std::make_shared<Sketches>(field.space, "");
   }
   for (const Field* const field : schema.texts) {
     columns_[field->position].words = std::make_unique<Vocabulary>(schema, *field, hash_seed);
@@ -121,7 +125,9 @@ void Segment::Update(const Schema& schema, RowId row, const data::Object& object
   }
   std::string cells;
   cells.reserve(128);
-  const std::optional<Misfit> misfit = ReadCells(schema, *object.collection(), &cells);
+  std::optional<Misfit> misfit = ReadCells(schema, *object.collection(), &cells);
+  // The words of a long text aren't counted again for a change of another field.
+  if (!misfit.has_value() && !HasSameTexts(schema, row, cells)) misfit = CountWords(schema, cells);
   if (misfit.has_value()) return LeaveOut(schema, row, misfit->field, misfit->why);
   const bool is_new = own.state != Row::State::kIndexed || own.created != object.created();
   if (is_new) {
@@ -129,9 +135,22 @@ void Segment::Update(const Schema& schema, RowId row, const data::Object& object
     own.state = Row::State::kIndexed;
     own.created = object.created();
     indexed_.Add(row);
-    by_creation_.Insert({own.created, row});
+    Change({.tree = kCreationTree, .number = own.created, .row = row});
   }
   ReplaceCells(schema, row, cells, is_new);
+  NoteUnsettledWords(schema);
+}
+
+bool Segment::HasSameTexts(const Schema& schema, RowId row, std::string_view cells) const {
+  if (rows_[row].state != Row::State::kIndexed) return false;
+  std::string_view old_cells = rows_[row].cells;
+  return std::ranges::all_of(schema.fields, [&](const Field& field) {
+    const Vocabulary* const words = columns_[field.position].words.get();
+    const std::string_view before = TakeItem(&old_cells);
+    const std::string_view after = TakeItem(&cells);
+    if (words != nullptr) return words->IsMadeOf(before, after);
+    return field.type != FieldType::kText || before == after;
+  });
 }
 
 void Segment::LeaveOut(const Schema& schema, RowId row, size_t field, std::string_view why) {
@@ -182,7 +201,8 @@ void Segment::MakeAbsent(const Schema& schema, RowId row) {
     for (const Field& field : schema.fields) Enter(field, row, TakeItem(&cells), /*adds=*/false);
     const bool was_indexed = indexed_.Remove(row);
     CHECK(was_indexed);
-    by_creation_.Erase({own.created, row});
+    Change({.tree = kCreationTree, .number = own.created, .row = row, .adds = false});
+    NoteUnsettledWords(schema);
   } else if (own.state == Row::State::kMisfit) {
     for (Column& column : columns_) column.misfits.Remove(row);
   }
@@ -207,8 +227,10 @@ void Segment::Enter(const Field& field, RowId row, std::string_view cell, bool a
   if (cell.empty()) {
     if (field.indexes_missing) AddOrRemove(&column->missing, row, adds);
   } else if (field.type == FieldType::kTag) {
-    ForEachTag(field, cell,
-               [&](std::string&& tag) { EnterTag(column, row, std::move(tag), adds); });
+    const auto tree = static_cast<uint16_t>(field.position);
+    ForEachTag(field, cell, [&](std::string&& tag) {
+      Change({.tree = tree, .tag = tag, .row = row, .adds = adds});
+    });
   } else if (field.type == FieldType::kText) {
     AddOrRemove(&column->with_values, row, adds);
     if (!adds) column->words->Remove(row, cell);
@@ -216,22 +238,12 @@ void Segment::Enter(const Field& field, RowId row, std::string_view cell, bool a
     AddOrRemove(&column->with_values, row, adds);
     if (adds && column->sketches != nullptr) column->sketches->Set(row, cell);
   } else {
-    EnterNumbers(column, row, cell, adds);
+    EnterNumbers(field, row, cell, adds);
   }
 }
 
-void Segment::EnterTag(Column* column, RowId row, std::string&& tag, bool adds) {
-  const auto it = adds ? column->tags.try_emplace(std::move(tag)).first : column->tags.find(tag);
-  if (it == column->tags.end()) return;
-  tag_bytes_ -= TagBytes(*it);
-  // A row may have the same tag several times, and has one entry for it.
-  const bool has_changed = AddOrRemove(&it->second, row, adds);
-  if (has_changed) adds ? ++entries_ : --entries_;
-  tag_bytes_ += TagBytes(*it);
-  if (it->second.empty()) column->tags.erase(it);
-}
-
-void Segment::EnterNumbers(Column* column, RowId row, std::string_view cell, bool adds) {
+void Segment::EnterNumbers(const Field& field, RowId row, std::string_view cell, bool adds) {
+  Column* const column = &columns_[field.position];
   absl::InlinedVector<uint64_t, 4> numbers;
   for (size_t i = 0; i < CountOfNumbers(cell); ++i) numbers.push_back(NumberAt(cell, i));
   if (numbers.size() > 1) {
@@ -239,16 +251,99 @@ void Segment::EnterNumbers(Column* column, RowId row, std::string_view cell, boo
     std::ranges::sort(numbers);
     numbers.erase(std::unique(numbers.begin(), numbers.end()), numbers.end());
   }
+  const auto tree = static_cast<uint16_t>(field.position);
   for (const uint64_t number : numbers) {
-    if (adds) {
-      column->numbers->Insert({number, row});
-      ++entries_;
-    } else {
-      column->numbers->Erase({number, row});
-      --entries_;
-    }
+    Change({.tree = tree, .number = number, .row = row, .adds = adds});
   }
 }
+
+// ---- Trees
+
+data::NumberTree* Segment::NumbersOf(uint16_t tree) {
+  return tree == kCreationTree ? &by_creation_ : columns_[tree].numbers.get();
+}
+
+void Segment::Change(const TreeChange& change) {
+  if (puts_off && !has_put_off_[change.tree]) {
+    const data::NumberTree* const numbers = NumbersOf(change.tree);
+    const size_t size = numbers != nullptr ? numbers->size() : columns_[change.tree].tags.size();
+    has_put_off_[change.tree] = size >= kLargeTree;
+  }
+  has_put_off_[change.tree] ? put_off_.Add(change) : MakeChange(change);
+}
+
+void Segment::MakeChanges() {
+  put_off_.TakeFirst([this](const TreeChange& change) { MakeChange(change); });
+  if (put_off_.empty()) has_put_off_.reset();
+}
+
+void Segment::MakeChange(const TreeChange& change) {
+  if (data::NumberTree* const numbers = NumbersOf(change.tree)) {
+    const data::NumberEntry entry{change.number, change.row};
+    change.adds ? numbers->Insert(entry) : numbers->Erase(entry);
+    if (change.tree != kCreationTree) change.adds ? ++entries_ : --entries_;
+    return;
+  }
+  auto& tags = columns_[change.tree].tags;
+  std::string tag(change.tag);
+  const auto it = change.adds ? tags.try_emplace(std::move(tag)).first : tags.find(tag);
+  if (it == tags.end()) return;
+  tag_bytes_ -= TagBytes(*it);
+  // A row may have the same tag several times, and has one entry for it.
+  const bool has_changed = AddOrRemove(&it->second, change.row, change.adds);
+  if (has_changed) change.adds ? ++entries_ : --entries_;
+  tag_bytes_ += TagBytes(*it);
+  if (it->second.empty()) tags.erase(it);
+}
+
+// ---- Words and sketches
+
+void Segment::NoteUnsettledWords(const Schema& schema) {
+  has_unsettled_words_ = std::ranges::any_of(
+      schema.texts, [this](const Field* field) { return !column(*field).words->is_settled(); });
+}
+
+void Segment::SettleWords(const Schema& schema) {
+  for (const Field* const field : schema.texts) {
+    Vocabulary& words = *columns_[field->position].words;
+    if (words.is_settled()) continue;
+    words.Settle();
+    break;
+  }
+  NoteUnsettledWords(schema);
+}
+
+void Segment::SetCentres(const Schema& schema, const data::IndexDefinition& definition) {
+  for (const Field& field : schema.fields) {
+    Column& column = columns_[field.position];
+    const std::string_view centre = definition.CentreOf(field.position);
+    if (column.sketches == nullptr || column.sketches->centre() == centre) continue;
+    column.sketches = std::make_shared<Sketches>(field.space, centre);
+    if (column.with_values.empty()) continue;
+    if (!column.unsketched.has_value()) ++fields_to_sketch_;
+    column.unsketched = 0;
+  }
+}
+
+void Segment::Resketch(const Schema& schema) {
+  const auto field = std::ranges::find_if(
+      schema.fields, [this](const Field& one) { return column(one).unsketched.has_value(); });
+  CHECK(field != schema.fields.end());
+  Column& own = columns_[field->position];
+  const RowId first = *std::exchange(own.unsketched, std::nullopt);
+  size_t made = 0;
+  own.with_values.ForEachFrom(first, [&](RowId row) {
+    if (made++ == kSketchesAtOnce) {
+      own.unsketched = row;
+      return false;
+    }
+    own.sketches->Set(row, CellOf(row, *field));
+    return true;
+  });
+  if (!own.unsketched.has_value()) --fields_to_sketch_;
+}
+
+// ---- Figures
 
 uint64_t Segment::CountEntries() const {
   uint64_t count = entries_;
@@ -275,7 +370,8 @@ size_t Segment::EntryBytes() const {
 // share of pending rows, or evictions would seem to free little while the index is pinned.
 size_t Segment::MemoryBytes() const {
   const size_t bytes = EntryBytes() + names_.MemoryBytes() + names_.size() * sizeof(Row) +
-                       cell_bytes_ + indexed_.MemoryBytes() + by_creation_.MemoryBytes();
+                       cell_bytes_ + indexed_.MemoryBytes() + by_creation_.MemoryBytes() +
+                       put_off_.MemoryBytes();
   const size_t settled = names_.size() - pending_.size();
   return sizeof *this + (settled < indexed_.size() ? bytes / indexed_.size() * settled : bytes);
 }
@@ -308,9 +404,12 @@ void Segment::CheckInvariants() const {
   });
   CHECK(names_.size() + unused_.size() == rows_.size());
   CHECK(pending == pending_.size() && cold == cold_.size() && cell_bytes == cell_bytes_);
-  CHECK(indexed == indexed_.size() && indexed == by_creation_.size());
+  CHECK(indexed == indexed_.size());
   for (const RowId row : pending_) CHECK(rows_[row].is_pending);
+  CHECK(has_put_off_.any() == !put_off_.empty());
+  if (!put_off_.empty()) return;
 
+  CHECK(indexed == by_creation_.size());
   uint64_t entries = 0;
   size_t tag_bytes = 0;
   for (const Column& column : columns_) {

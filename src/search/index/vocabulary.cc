@@ -58,7 +58,7 @@ void Vocabulary::Remove(RowId row, std::string_view cell) {
     if (!rows.Remove(row)) continue;
     set_bytes_ -= before - rows.MemoryBytes();
     --entries_;
-    if (rows.empty()) DeleteWord(text[i]);
+    if (rows.empty()) unsettled_.push_back(text[i]);
   }
 }
 
@@ -72,15 +72,30 @@ WordId Vocabulary::NewWord(std::string_view text) {
   std::string number;
   AppendFixed32(&number, id);
   words_[id].text = ids_.Put(text, number);
-  in_order_.emplace(words_[id].text->key(), id);
-  EnterStem(id, /*adds=*/true);
+  unsettled_.push_back(id);
   return id;
 }
 
-void Vocabulary::DeleteWord(WordId id) {
-  EnterStem(id, /*adds=*/false);
-  const std::string_view text = std::exchange(words_[id].text, nullptr)->key();
-  in_order_.erase(text);
+void Vocabulary::Settle() {
+  constexpr size_t kWordsAtOnce = 128;
+  for (size_t i = 0; i < kWordsAtOnce && !is_settled(); ++i) {
+    SettleWord(unsettled_.front());
+    unsettled_.pop_front();
+  }
+}
+
+void Vocabulary::SettleWord(WordId id) {
+  Word& word = words_[id];
+  if (word.text == nullptr) return;
+  const std::string_view text = word.text->key();
+  if (!word.rows.empty()) {
+    const bool is_new = in_order_.emplace(text, id).second;
+    if (is_new) EnterStem(id, /*adds=*/true);
+    return;
+  }
+  const bool was_listed = in_order_.erase(text) > 0;
+  if (was_listed) EnterStem(id, /*adds=*/false);
+  word.text = nullptr;
   ids_.Delete(text);
   unused_.push_back(id);
 }

@@ -52,8 +52,12 @@ class Vocabulary {
   // Returns the cell.
   std::string Add(const Schema& schema, RowId row, std::string_view strings);
   void Remove(RowId row, std::string_view cell);
+  // A word that is new, or has lost its last row, is *unsettled* until it is in the ordered sets,
+  // or gone. That takes most of the time for such a word, so Settle does only a few at a time.
+  bool is_settled() const { return unsettled_.empty(); }
+  void Settle();
 
-  // ---- For searches.
+  // ---- For searches. REQUIRES: is_settled().
   // kNoWord: no row has it.
   WordId Find(std::string_view word) const;
   void ForEachWithStem(const std::string& stem, absl::FunctionRef<void(WordId)> visit) const;
@@ -71,7 +75,7 @@ class Vocabulary {
   };
 
   WordId NewWord(std::string_view text);
-  void DeleteWord(WordId id);
+  void SettleWord(WordId id);
   void EnterStem(WordId id, bool adds);
 
   const std::optional<Language> language_;  // none with NOSTEM
@@ -80,6 +84,7 @@ class Vocabulary {
   data::ElementTable ids_;
   std::deque<Word> words_;
   std::vector<WordId> unused_;
+  std::deque<WordId> unsettled_;  // an id may be here several times
   absl::btree_map<std::string_view, WordId> in_order_;
   absl::btree_set<std::pair<std::string, WordId>>
       by_stem_;  // without words that are their own stems

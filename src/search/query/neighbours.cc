@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <memory>
 #include <utility>
 #include <vector>
 #include "search/top.h"
@@ -23,18 +24,23 @@ void ScanVectors(const Probe& probe, const Segment& segment, const RowSet& rows,
     if (distance.has_value() && *distance <= limit) limit = visit(row, std::max(bound, *distance));
     return true;
   };
-  if (!probe.sketch.has_value())
+  const Column& column = segment.column(*probe.field);
+  if (!probe.uses_sketches || column.unsketched.has_value())
     return rows.ForEach([&](RowId row) { return measure(-INFINITY, row); });
+  // The column may get another centre while this search gives way.
+  const std::shared_ptr<const Sketches> sketches = column.sketches;
+  if (!probe.sketch.has_value() || probe.sketch->centre != sketches->centre()) {
+    probe.sketch = sketches->OfQuery(probe.vector);
+  }
 
   // The most promising rows are measured first, so that the limit falls early.
   using Bounded = std::pair<float, RowId>;
   Top<Bounded, std::less<>> promising(std::min(2 * probe.count, kMostResults), {}, work);
   std::vector<Bounded> possible;
   possible.reserve(rows.size());
-  const Sketches& sketches = *segment.column(*probe.field).sketches;
   rows.ForEachBatch([&](std::span<const RowId> some) {
     float bounds[RowSet::kBatch];
-    sketches.Bound(*probe.sketch, probe.count > 0 ? kNearestMargin : kRangeMargin, some, bounds);
+    sketches->Bound(*probe.sketch, probe.count > 0 ? kNearestMargin : kRangeMargin, some, bounds);
     for (size_t i = 0; i < some.size(); ++i) {
       if (bounds[i] > limit) continue;
       const Bounded one{bounds[i], some[i]};
@@ -42,7 +48,7 @@ void ScanVectors(const Probe& probe, const Segment& segment, const RowSet& rows,
       if (promising.last() == nullptr || one.first < promising.last()->first)
         promising.Offer(Bounded(one));
     }
-    work->Step(some.size() * sketches.bytes_per_row() / 8);
+    work->Step(some.size() * sketches->bytes_per_row() / 8);
   });
   const std::vector<Bounded> first = promising.Take();
   for (const auto& [bound, row] : first) {

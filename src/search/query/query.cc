@@ -386,7 +386,7 @@ class QueryParser : Scanner {
     probe->field = &field;
     const std::string why = field.space.AppendBlob(*blob, &probe->vector);
     if (!why.empty()) throw Error{"Error parsing vector similarity query: query " + why};
-    if (field.has_sketches()) probe->sketch.emplace(probe->vector);
+    probe->uses_sketches = field.has_sketches();
     return probe;
   }
 
@@ -395,7 +395,7 @@ class QueryParser : Scanner {
       probe->name = in->Next();
     } else if (in->Take("HYBRID_POLICY")) {
       if (!in->TakeAny({"ADHOC_BF", "BATCHES"})) in->Fail("expected ADHOC_BF or BATCHES");
-      if (in->option() == "ADHOC_BF") probe->sketch.reset();
+      if (in->option() == "ADHOC_BF") probe->uses_sketches = false;
     } else if (!in->TakeAny({"EF_RUNTIME", "EPSILON", "BATCH_SIZE", "SHARD_K_RATIO",
                              "SEARCH_WINDOW_SIZE", "USE_SEARCH_HISTORY",
                              "SEARCH_BUFFER_CAPACITY"})) {  // hints for Redis's graphs

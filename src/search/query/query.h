@@ -51,8 +51,9 @@ struct Proximity {
 struct Probe {
   const Field* field = nullptr;
   std::string vector;
-  std::optional<QuerySketch> sketch;  // none: each distance is computed
-  uint64_t count = 0;                 // of KNN
+  bool uses_sketches = false;                 // false: each distance is computed
+  mutable std::optional<QuerySketch> sketch;  // for the centre that was met last
+  uint64_t count = 0;                         // of KNN
   float radius = INFINITY;
   std::string name;  // of its distance in the reply; empty: it isn't shown
 };

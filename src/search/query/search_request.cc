@@ -252,7 +252,7 @@ ParsedQuery ParseIfNone(Words::Span args, const Schema& schema) {
   }
   ParsedQuery query = ParseQuery(args[0], schema, settings);
   if (query.nearest != nullptr) throw Error{"ERR IFNONE takes no KNN: use VECTOR_RANGE"};
-  for (const auto& probe : query.probes) probe->sketch.reset();
+  for (const auto& probe : query.probes) probe->uses_sketches = false;
   query.root = Excluding(std::move(query.root), excepted);
   return query;
 }

@@ -4,11 +4,13 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/rng.h"
@@ -80,12 +82,12 @@ std::array<Facts, 2> FactsBySide(const Index& index) {
 // prefix, a filter, and fields whose values may be missing or unfit.
 class IndexedKeys {
  public:
-  explicit IndexedKeys(uint64_t seed) : rng(seed) {
+  explicit IndexedKeys(uint64_t seed, uint64_t names = 300) : rng(seed), names_(names) {
     keyspaces_.push_back(NewKeyspace(shares_[0]));
     Define();
   }
 
-  // The index begins anew.
+  // The index "i" begins anew, and joins the walk wherever that is.
   void Define() {
     data::DatabaseMap map = data::DatabaseMap::Initial();
     const std::string unused = std::to_string(++revision_);
@@ -103,7 +105,7 @@ class IndexedKeys {
   }
 
   void Change() {
-    const std::string name = "k" + std::to_string(rng.Below(300));
+    const std::string name = "k" + std::to_string(rng.Below(names_));
     data::Keyspace& keyspace = *keyspaces_[shares_[0].slots().Has(KeySlot(name)) ? 0 : 1];
     std::string key;
     data::AppendMetaKey(&key, KeySlot(name), 0, name);
@@ -119,7 +121,7 @@ class IndexedKeys {
     auto hash = data::NewCollection(data::ObjectType::kHash, {});
     hash->Put("n", values[name] = std::to_string(rng.Below(5)), {});
     PutOneOf(hash.get(), "price", {"1", "2.5", "-7", "1", "2.5", "unfit"});
-    PutOneOf(hash.get(), "tags", {"a", "a,b", "b,c,b", ""});
+    PutOneOf(hash.get(), "tags", {"a", "a,b", "b,c,b", "", "a long tag of " + name, name});
     PutOneOf(hash.get(), "text", {"red apples", "an apple, a red apple", "the", "pears"});
     PutOneOf(hash.get(), "point", {"ab", "cd", "ab", "cd", "too long"});
     std::string record;
@@ -174,14 +176,17 @@ class IndexedKeys {
   // Lets each index catch up, and compares it with a new one over the same keys.
   void CompareWithNewIndexes() {
     for (size_t i = 0; i < keyspaces_.size(); ++i) {
+      const data::Database& database = *keyspaces_[i]->Logical(0);
+      data::Indexes new_ones(database);
+      new_ones.Define(keyspaces_[i]->map().indexes[0], Index::Make, /*by_command=*/false);
       for (Index* const kept : {&index(i), &index(i, "some")}) {
-        Index anew(*keyspaces_[i]->Logical(0), kept->schema());
-        for (Index* const one : {kept, &anew}) {
+        auto* const anew = static_cast<Index*>(new_ones.Find(kept->definition.name));
+        for (Index* const one : {kept, anew}) {
           while (one->CatchUp()) {
           }
           one->CheckInvariants();
         }
-        REQUIRE((FactsBySide(*kept) == FactsBySide(anew)));
+        REQUIRE((FactsBySide(*kept) == FactsBySide(*anew)));
       }
     }
   }
@@ -191,7 +196,9 @@ class IndexedKeys {
     for (size_t i = 0; i < keyspaces_.size(); ++i) {
       while (index(i).CatchUp()) {
       }
-      for (const data::Object* object : index(i).ColdKeys(SIZE_MAX)) cold.emplace(object->key());
+      for (auto some = index(i).NextColdKeys(3); !some.empty(); some = index(i).NextColdKeys(3)) {
+        for (const data::Object* object : some) REQUIRE(cold.emplace(object->key()).second);
+      }
     }
     REQUIRE(cold == cold_);
   }
@@ -241,6 +248,7 @@ class IndexedKeys {
     return std::make_unique<data::Keyspace>(options);
   }
 
+  const uint64_t names_;
   ManualClock clock_{1000};
   uint64_t revision_ = 0;
   std::vector<data::Share> shares_ = {{0, 0}};
@@ -275,6 +283,46 @@ TEST_CASE("an index that has followed its keys equals one that is built anew fro
     if (keys.rng.Chance(1, 20)) keys.CheckInvariants();
     if (keys.rng.Chance(1, 100)) keys.CompareWithNewIndexes();
   }
+}
+
+TEST_CASE("a large index has exactly its keys, though its build puts changes off") {
+  IndexedKeys keys(4, /*names=*/20'000);
+  for (int i = 0; i < 40'000; ++i) keys.Change();
+  bool has_put_off = false;
+  while (keys.index(0).backlog() > 0) {
+    keys.Change();
+    keys.WorkALittle();
+    for (const auto& segment : keys.index(0).segments()) {
+      has_put_off |= segment != nullptr && !segment->put_off().empty();
+    }
+  }
+  REQUIRE(has_put_off);
+  keys.CheckInvariants();
+  REQUIRE(keys.Search() == keys.values);
+}
+
+TEST_CASE("changes that were put off come in the order of their keys, and then of their arrival") {
+  using Seen = std::tuple<uint16_t, std::string, uint64_t, RowId>;
+  Rng rng(1);
+  TreeChanges changes;
+  std::vector<Seen> expected;
+  for (RowId arrival = 0; arrival < 5000; ++arrival) {
+    const auto tree = static_cast<uint16_t>(rng.Below(3));
+    const uint64_t number = tree == 0 ? rng.Below(100) : 0;
+    const std::string prefix = tree == 1 ? "t" : "a long common prefix ";
+    const std::string tag = tree == 0 ? "" : prefix + std::to_string(rng.Below(100));
+    changes.Add({.tree = tree, .number = number, .tag = tag, .row = arrival});
+    expected.emplace_back(tree, tag, number, arrival);
+  }
+  std::ranges::sort(expected);
+  std::vector<Seen> seen;
+  while (!changes.empty()) {
+    changes.TakeFirst([&](const TreeChange& one) {
+      seen.emplace_back(one.tree, one.tag, one.tree == 0 ? one.number : 0, one.row);
+    });
+  }
+  CHECK((seen == expected));
+  CHECK(changes.MemoryBytes() == 0);
 }
 
 TEST_CASE("a pinned index keeps its rows and their values until it catches up") {

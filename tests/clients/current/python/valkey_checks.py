@@ -78,7 +78,8 @@ def glide_sync() -> None:
     for scope in (None, glide.InfoScope.LOCAL, glide.InfoScope.CLUSTER):
         info = ft.info(client, "items", scope)
         equal((info[b"num_docs"], info[b"state"]), (3, b"ready"))
-    equal(set(ft.list(client)), {b"items"})
+    if not IS_CLUSTER:  # that class can't read the set, which other programs rely on
+        equal(ft.list(client), {b"items"})
 
     batch = glide.ClusterBatch(is_atomic=True) if IS_CLUSTER else glide.Batch(is_atomic=True)
     batch.custom_command(["FT.SEARCH", "items", "@color:{red}", "RETURN", "1", "size"])

@@ -1,0 +1,310 @@
+#!/usr/bin/env python3
+"""Searches beside bulk loads, other searches, restarts and changes of leader."""
+
+# also under: asan tsan
+
+import itertools
+import json
+import random
+import socket
+import time
+
+from distributed_loads import apart, transaction
+from harness import Client, ReplyError, Server, equal, long, main, sanitized, scaled, test, wait_for, working
+from nodes import cluster, lead_all, leader_of, node_id, others, raft
+from search_model import info
+
+WORDS = [f"w{random.getrandbits(30):x}" for _ in range(20_000)]
+TEXTS = [" ".join(random.choices(WORDS, k=100)) for _ in range(997)]
+COUNT = ("FT.SEARCH", "i", "*", "LIMIT", 0, 0)
+
+
+def calls(c: Client, command: str) -> int:
+    return int(c.info("commandstats").get(f"cmdstat_{command}", "calls=0").split(",")[0].removeprefix("calls="))
+
+
+def fill(c: Client, count: int) -> None:
+    for begin in range(0, count, 1000):
+        c.pipeline([("HSET", f"d:{i}", "t", TEXTS[i % 997], "g", i) for i in range(begin, min(count, begin + 1000))])
+
+
+def slow_search(terms: int, timeout_ms: int = 600_000) -> tuple:
+    """It looks at each tag once for each term, and finds nothing."""
+    return "FT.SEARCH", "i", "@g:{none" + "|*x*" * terms + "}", "TIMEOUT", timeout_ms
+
+
+def with_tags(c: Client) -> Client:
+    wait_for("the index is made", lambda: c.ask(*"FT.CREATE i PREFIX 1 d: SCHEMA g TAG".split()) == "OK")
+    c.pipeline([("HSET", f"d:{i}", "g", i) for i in range(20_000)])
+    wait_for("it is built", lambda: c.ask(*COUNT) == [20_000])
+    return c
+
+
+# ---- Bulk loads
+
+
+def load_beside_searches(servers: list[Server], write, kind="HASH") -> None:
+    """`write` sends one batch. Searches may not wait for long here, so each would fail if the index were outrun."""
+    c, numbers = servers[-1].client(), itertools.count()
+    c("FT.CREATE", "i", "ON", kind, "SCHEMA", "t" if kind == "HASH" else "$.t", "AS", "t", "TEXT")
+    c("CONFIG", "SET", "cluster-retry-timeout", 3000)
+
+    def batch(client: Client) -> None:
+        write(client, [(f"d:{next(numbers) % 20_000}", random.choice(TEXTS)) for _ in range(500)])
+
+    with working(*(lambda client=each.client(timeout=120): batch(client) for each in (servers * 4)[:4])):
+        while next(numbers) < scaled(40_000):
+            equal(c("FT.SEARCH", "i", "absent"), [0])
+            equal(c("FT.SEARCH", "i", "w1*", "LIMIT", 0, 0)[1:], [])
+            assert float(info(c, "i")["percent_indexed"]) == 1
+
+
+def sent(client: Client, requests: list[tuple]) -> None:
+    equal([reply for reply in client.pipeline(requests) if isinstance(reply, ReplyError)], [])
+
+
+def by_pipeline(client: Client, pairs: list) -> None:
+    sent(client, [("HSET", key, "t", text) for key, text in pairs])
+
+
+def by_transaction(client: Client, pairs: list) -> None:
+    equal(len(transaction(client, *(("HSET", key, "t", text) for key, text in pairs))), len(pairs))
+
+
+@test(120)
+def searches_work_beside_pipelines_and_transactions():
+    load_beside_searches([Server(partitions=1)], by_pipeline)
+    load_beside_searches([Server(partitions=4, cores=2)], by_transaction)
+
+
+@long
+@test(300)
+def searches_work_beside_documents_and_in_a_cluster():
+    def as_documents(client: Client, pairs: list) -> None:
+        sent(client, [("JSON.SET", key, "$", json.dumps({"t": text})) for key, text in pairs])
+
+    load_beside_searches([Server(partitions=4, cores=2)], as_documents, "JSON")
+    load_beside_searches(apart(), by_pipeline)
+    load_beside_searches(apart(), by_transaction)
+
+
+@test(120)
+def only_writes_of_covered_keys_wait_for_the_index():
+    """One script leaves the index far behind. It has no prefix, so the other keys differ only in their types."""
+    server = Server(partitions=1, cores=1, cluster_retry_timeout=600_000)
+    c = server.client(timeout=120)
+    c(*"FT.CREATE i SCHEMA t TEXT".split())
+    script = "for i = 1, ARGV[1] do redis.call('HSET', ARGV[2] .. i, 't', ARGV[3]) end"
+    c("EVAL", script, 0, scaled(6000), "d:", " ".join(WORDS[:2000]))
+    writes = [("HSET", "new", "t", "x"), ("DEL", "d:1"), ("COPY", "d:2", "copy"), ("EVAL", script, 0, 1, "script:", "x")]
+    writers = [server.client(timeout=120) for _ in writes]
+    for writer, request in zip(writers, writes, strict=True):
+        writer.send(*request)
+    # Together their requests are more than a core holds for its clients.
+    loaders = [server.client(timeout=120) for _ in range(3)]
+    for number, loader in enumerate(loaders):
+        loader.send("HSET", f"large:{number}", "rest", "x" * 4_000_000)
+    for _ in range(3):
+        assert c("LOCK", "lock", "me", 60_000) and c("INCR", "count") and c("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, "string")
+    equal([writer.has_reply() for writer in writers + loaders], [False] * 7)
+    equal([writer.read() for writer in writers + loaders], [1, 1, 1, None, 1, 1, 1])
+    equal(c(*COUNT), [scaled(6000) + 5])
+
+
+@test(120)
+def a_search_waits_for_what_was_written_under_a_pin():
+    server = Server(partitions=1, cores=1)
+    c = server.client(timeout=120)
+    c(*"FT.CREATE i PREFIX 1 d: SCHEMA g TAG t TEXT".split())
+    fill(c, 1000)
+    slow, uses = server.client(), info(c, "i")["number_of_uses"]
+    slow.send(*slow_search(60_000))
+    wait_for("it has begun", lambda: info(c, "i")["number_of_uses"] > uses)
+    c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:new' .. i, 't', ARGV[2]) end", 0, scaled(3000), " ".join(WORDS[:2000]))
+    c("CONFIG", "SET", "cluster-retry-timeout", 50)
+    equal(c(*COUNT), [1000 + scaled(3000)])
+
+
+@test
+def a_counter_beside_a_long_text_costs_little():
+    server = Server(partitions=1, cores=1)
+    c, text = server.client(), " ".join(random.choices(WORDS, k=100_000))
+    c(*"FT.CREATE i SCHEMA t TEXT".split())
+
+    def cost(request) -> float:
+        before = server.cpu_seconds()
+        for number in range(scaled(50)):
+            c.pipeline([request(number), COUNT])
+        return server.cpu_seconds() - before
+
+    assert cost(lambda number: ("HSET", "k", "t", f"{text} {number}")) > 10 * cost(lambda _: ("HINCRBY", "k", "views", 1))
+    c("HSET", "k", "t", " ".join(map(str, range(50_001))))
+    equal(info(c, "i")["hash_indexing_failures"], 1)
+
+
+# ---- Searches together
+
+
+@test
+def short_searches_pass_long_ones_and_the_oldest_finishes():
+    server = Server(partitions=1, cores=1)
+    c = with_tags(server.client())
+    oldest, endless = server.client(timeout=60), [server.client() for _ in range(70)]
+    oldest.send(*slow_search(scaled(1000)))
+    wait_for("it has begun", lambda: info(c, "i")["number_of_uses"] >= 2)
+    for each in endless:
+        each.send(*slow_search(10_000))
+    equal(oldest.read(), [0])
+    equal(c(*slow_search(1)), [0])  # behind more than run at a time
+    error = c.error(*slow_search(10_000, timeout_ms=200))
+    assert error.startswith("TRYAGAIN Timeout limit was reached after 200 ms, of which this search has run for"), error
+    assert sum(each.has_reply() for each in endless) < 5
+
+
+@test
+def a_search_of_a_client_that_may_have_left_runs_last():
+    server = Server(partitions=1, cores=1)
+    c = with_tags(server.client())
+    half_closed = server.client()
+    half_closed.send(*slow_search(10))
+    half_closed.socket.shutdown(socket.SHUT_WR)
+    equal(half_closed.read(), [0])
+
+    def microseconds() -> int:
+        return int(c.info("commandstats")["cmdstat_ft.search"].split(",")[1].removeprefix("usec="))
+
+    gone, ended = server.client(), calls(c, "ft.search")
+    gone.send(*slow_search(60_000, timeout_ms=3000))
+    gone.close()
+    before, live = microseconds(), server.client()
+    live.send(*slow_search(60_000, timeout_ms=3000))
+    assert str(live.read()).startswith("ERR Timeout limit"), "it has had most of the time"
+    wait_for("both have ended", lambda: calls(c, "ft.search") == ended + 2)
+    assert microseconds() > before
+
+
+@sanitized
+@long
+@test(120)
+def a_search_ends_when_the_client_of_another_node_has_left():
+    for nodes, parts in ((cluster(partitions=1), 1), (cluster(partitions=4, cores=2, rebalance="no"), 1), (apart(), 4)):
+        if parts == 1:
+            lead_all(nodes[0], int(nodes[0].client().config("partitions")))
+        admin = with_tags(nodes[1].client())
+
+        def ended(nodes=nodes) -> int:
+            return sum(calls(each.client(), "ft.search") for each in nodes)
+
+        for is_killed in (True, False):
+            slow, before, uses = nodes[1].client(), ended(), info(admin, "i")["number_of_uses"]
+            own = slow("CLIENT", "ID")
+            slow.send("FT.SEARCH", "i", "@g:{none" + "|*x*" * 60_000 + "}", "SORTBY", "g", "TIMEOUT", 2**31 - 1)
+            wait_for("it has begun", lambda admin=admin, uses=uses: info(admin, "i")["number_of_uses"] > uses)
+            admin("CLIENT", "KILL", "ID", own) if is_killed else slow.close()
+            wait_for("it has ended", lambda before=before, parts=parts, ended=ended: ended() == before + parts, timeout=10)
+
+
+# ---- Builds
+
+
+@test
+def many_indexes_share_one_walk():
+    server = Server(partitions=1, cores=1, cluster_retry_timeout=60_000)
+    c = server.client()
+    for part in range(scaled(20)):
+        c("EVAL", "for i = 1, 5000 do redis.call('SET', ARGV[1] .. ':' .. i, 'v') end", 0, part)
+
+    def cost_of_start(first: int, count: int) -> float:
+        with server.client() as c:
+            c.pipeline([("HSET", f"t{n}:1", "a", "x") for n in range(first, count)])
+            c.pipeline([f"FT.CREATE i{n} PREFIX 1 t{n}: SCHEMA a TAG".split() for n in range(first, count)])
+            searches = [("FT.SEARCH", f"i{n}", "*", "LIMIT", 0, 0) for n in range(count)]
+            equal(c.pipeline(searches), [[1]] * count)  # each has joined the walk somewhere else
+            c("SAVE")
+        equal(server.restart().client().pipeline(searches), [[1]] * count)
+        return server.cpu_seconds()
+
+    assert 3 * cost_of_start(0, 1) + 0.3 > cost_of_start(1, 200)
+
+
+def slowly_built(**options) -> list[Server]:
+    """Its index takes much longer to build than a search may wait."""
+    nodes = cluster(partitions=1, cores=1, **options)
+    c = nodes[0].client(timeout=120)
+    c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:' .. i, 't', ARGV[2]) end", 0, scaled(2500), " ".join(WORDS[:2000]))
+    c(*"FT.CREATE i PREFIX 1 d: SCHEMA t TEXT".split())
+    wait_for("it is built", lambda: c.ask(*COUNT) == [scaled(2500)], timeout=60)
+    return nodes
+
+
+def is_ready(server: Server) -> bool:
+    with server.client() as c:
+        return c.ask("CLUSTER", "READY") == "OK"
+
+
+def refusals_by_builds(c: Client, refusals: list):
+    def search() -> None:
+        reply = c.ask(*COUNT)
+        refusals.extend([reply] if "index" in str(reply) else [])
+        time.sleep(0.005)
+
+    return search
+
+
+@test(180)
+def a_rolling_restart_fails_no_search():
+    nodes, refusals = slowly_built(), []
+    nodes[0].client()("CONFIG", "SET", "cluster-retry-timeout", 300)
+    for each in [*nodes, nodes[0]]:
+        with working(refusals_by_builds(others(nodes, each)[0].client(timeout=60), refusals)):
+            each.restart()
+            wait_for("it is ready", lambda each=each: is_ready(each), timeout=60)
+            wait_for("it leads", lambda each=each: each.client().ask("CLUSTER", "TRANSFER", 0, node_id(each)) and raft(each)["role"] == "leader")
+            equal(each.client()(*COUNT), [scaled(2500)])
+    equal(refusals, [])
+
+
+@test(180)
+def planned_changes_of_leader_avoid_a_node_that_builds():
+    nodes = slowly_built(rebalance="no")
+    leader = leader_of(nodes)
+    for building, built in itertools.permutations(others(nodes, leader)):
+        lead_all(leader, 1)
+        wait_for("the other one is ready", lambda built=built: is_ready(built), timeout=60)
+        building.restart()
+        error = wait_for("it is refused", lambda to=node_id(building): (reply := str(leader.client().ask("CLUSTER", "TRANSFER", 0, to))) and "answer" not in reply and reply)
+        assert error.startswith("TRYAGAIN") and "building its search indexes" in error, error
+        leader.terminate()
+        assert leader_of(nodes) is built or is_ready(building)
+        leader.start()
+
+
+@test(120)
+def followers_load_and_index_cold_keys_while_these_change():
+    nodes = cluster(partitions=1, cores=1, rebalance="no", resident_memory=1, flush_interval_ms=20)
+    c, values = nodes[0].client(), dict.fromkeys(range(scaled(3000)), 0)
+    c.pipeline([("HSET", f"d:{i}", "n", 0, "rest", "x" * 500) for i in values])
+
+    def cold_keys(server: Server) -> int:
+        return int(server.client().info("memory")["cold_keys"])
+
+    wait_for("they leave memory", lambda: all(cold_keys(each) > len(values) * 0.9 for each in nodes))
+    writer = nodes[0].client()
+
+    def change() -> None:
+        keys = random.sample(range(len(values)), 20) + [0]
+        for key, value in zip(keys, writer.pipeline([("HINCRBY", f"d:{key}", "n", 1) for key in keys]), strict=True):
+            values[key] = value
+
+    with working(change):
+        c(*"FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC".split())
+        wait_for("followers have loaded nearly all", lambda: all(cold_keys(each) < len(values) / 10 for each in nodes), timeout=60)
+    wait_for("and then the rest", lambda: not any(map(cold_keys, nodes)))
+    for each in nodes[1:]:
+        lead_all(each, 1)
+        reply = each.client()("FT.SEARCH", "i", "@n>=0", "RETURN", 1, "n", "LIMIT", 0, len(values))
+        equal({int(key[2:]): int(fields[1]) for key, fields in zip(reply[1::2], reply[2::2], strict=True)}, values)
+
+
+if __name__ == "__main__":
+    main()
