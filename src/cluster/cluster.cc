@@ -407,6 +407,7 @@ void Cluster::OnUp(Side* side, transport::PeerLink& link) {
   // The same: core 0 may not have withdrawn then.
   if (HasWithdrawn(*side)) return link.Close(Authorize(*side, peer));
   side->linked = true;
+  side->with_indexes.erase(peer.node_id);  // it may have restarted
   std::erase_if(side->ending, [&peer](const auto& one) {
     return one.first == peer.node_id && one.second != peer.run();
   });

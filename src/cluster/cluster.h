@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -159,9 +160,9 @@ class Cluster final : private MetaTable {
     RemoteGroups remote_groups;
     net::Timer timer;
     std::unique_ptr<engine::InternalClient> self;
-    // By partition and node: when its heartbeat last said that it has its indexes; 0: it lacks
-    // them.
-    std::map<uint32_t, std::map<raft::NodeId, int64_t>> indexed_at_ms;
+    // By node: the partitions that don't lack their indexes there, as it has said since it was
+    // linked.
+    std::map<raft::NodeId, std::set<uint32_t>> with_indexes;
   };
 
   // ---- MetaTable

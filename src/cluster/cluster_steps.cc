@@ -61,8 +61,11 @@ void Cluster::ExchangeLiveness(Side* side) {
                    if (partition == nullptr) return;
                    partition->replica()->NoteAlive(from, role.leads);
                    side->remote_groups.Hear(from, role);
-                   side->indexed_at_ms[role.group][from] =
-                       role.lacks_indexes ? 0 : side->core->clock().MonotonicMs();
+                   if (role.lacks_indexes) {
+                     side->with_indexes[from].erase(role.group);
+                   } else {
+                     side->with_indexes[from].insert(role.group);
+                   }
                  });
 }
 
@@ -71,13 +74,8 @@ bool Cluster::LacksIndexes(const engine::Core& core, engine::Partition& partitio
   if (!partition.keyspace().has_indexes() || partition.indexes().IsBuilding()) return false;
   if (!core.AllRead(kProtocolWithIndexBuilds)) return false;
   const Side& side = *sides_[core.number()];
-  const auto heard = side.indexed_at_ms.find(partition.id());
-  if (heard == side.indexed_at_ms.end() || !heard->second.contains(node)) return true;
-  // It may have restarted since older news.
-  const int64_t valid_ms =
-      4 * (core.config().heartbeat_interval_ms + static_cast<int64_t>(kTickMs));
-  const int64_t at_ms = heard->second.at(node);
-  return at_ms == 0 || core.clock().MonotonicMs() - at_ms > valid_ms;
+  const auto heard = side.with_indexes.find(node);
+  return heard == side.with_indexes.end() || !heard->second.contains(partition.id());
 }
 
 void Cluster::Tick(Side* side) {
@@ -130,7 +128,9 @@ void Cluster::OnReshaped(engine::Core& core) {
   const auto is_sealed = [this](const auto& one) { return engine_->map().IsSealed(one.first); };
   std::erase_if(side->unready_ms, is_sealed);
   std::erase_if(side->planned_at_ms, is_sealed);
-  std::erase_if(side->indexed_at_ms, is_sealed);
+  for (auto& [node, ids] : side->with_indexes) {
+    std::erase_if(ids, [this](uint32_t id) { return engine_->map().IsSealed(id); });
+  }
   side->remote_groups.ForgetGone();
   rebalancer_.TakeView(core, side->view);
 }

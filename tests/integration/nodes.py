@@ -28,7 +28,8 @@ def hand_over(client: Client, to: Server) -> None:
 
     def answer():
         reply = client.ask("CLUSTER", "TRANSFER", 0, node_id(to))
-        return None if "doesn't answer" in str(reply) else reply  # a new leader hasn't heard it yet
+        # A new leader hasn't heard it yet.
+        return None if "doesn't answer" in str(reply) or "still building" in str(reply) else reply
 
     equal(wait_for("the leader hears of it", answer), "OK")
 

@@ -40,6 +40,12 @@ def with_tags(c: Client) -> Client:
     return c
 
 
+def create_costly_indexes(c: Client) -> None:
+    """Six on all hashes, of which "i" is the last."""
+    for name in "abcdei":
+        c(*f"FT.CREATE {name} SCHEMA t TEXT".split())
+
+
 # ---- Bulk loads
 
 
@@ -90,10 +96,10 @@ def searches_work_beside_documents_and_in_a_cluster():
 
 @test(120)
 def only_writes_of_covered_keys_wait_for_the_index():
-    """One script leaves the index far behind. It has no prefix, so the other keys differ only in their types."""
+    """One script leaves the indexes far behind. They have no prefix, so the other keys differ only in their types."""
     server = Server(partitions=1, cores=1, cluster_retry_timeout=600_000)
     c = server.client(timeout=120)
-    c(*"FT.CREATE i SCHEMA t TEXT".split())
+    create_costly_indexes(c)
     script = "for i = 1, ARGV[1] do redis.call('HSET', ARGV[2] .. i, 't', ARGV[3]) end"
     c("EVAL", script, 0, scaled(6000), "d:", " ".join(WORDS[:2000]))
     writes = [("HSET", "new", "t", "x"), ("DEL", "d:1"), ("COPY", "d:2", "copy"), ("EVAL", script, 0, 1, "script:", "x")]
@@ -169,18 +175,12 @@ def a_search_of_a_client_that_may_have_left_runs_last():
     half_closed.send(*slow_search(10))
     half_closed.socket.shutdown(socket.SHUT_WR)
     equal(half_closed.read(), [0])
-
-    def microseconds() -> int:
-        return int(c.info("commandstats")["cmdstat_ft.search"].split(",")[1].removeprefix("usec="))
-
-    gone, ended = server.client(), calls(c, "ft.search")
-    gone.send(*slow_search(60_000, timeout_ms=3000))
-    gone.close()
-    before, live = microseconds(), server.client()
-    live.send(*slow_search(60_000, timeout_ms=3000))
-    assert str(live.read()).startswith("ERR Timeout limit"), "it has had most of the time"
-    wait_for("both have ended", lambda: calls(c, "ft.search") == ended + 2)
-    assert microseconds() > before
+    older, uses = server.client(), info(c, "i")["number_of_uses"]
+    older.send(*slow_search(60_000, timeout_ms=3000))
+    older.socket.shutdown(socket.SHUT_WR)
+    wait_for("it has begun", lambda: info(c, "i")["number_of_uses"] > uses)
+    c.send(*slow_search(60_000, timeout_ms=3000))
+    assert str(older.read()).startswith("TRYAGAIN Timeout limit"), "as the oldest it would have had most of the time"
 
 
 @sanitized
@@ -228,12 +228,12 @@ def many_indexes_share_one_walk():
 
 
 def slowly_built(**options) -> list[Server]:
-    """Its index takes much longer to build than a search may wait."""
+    """Its indexes take much longer to build than a search may wait."""
     nodes = cluster(partitions=1, cores=1, **options)
     c = nodes[0].client(timeout=120)
-    c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:' .. i, 't', ARGV[2]) end", 0, scaled(2500), " ".join(WORDS[:2000]))
-    c(*"FT.CREATE i PREFIX 1 d: SCHEMA t TEXT".split())
-    wait_for("it is built", lambda: c.ask(*COUNT) == [scaled(2500)], timeout=60)
+    c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:' .. i, 't', ARGV[2]) end", 0, scaled(1000), " ".join(WORDS[:2000]))
+    create_costly_indexes(c)
+    wait_for("they are built", lambda: all(c.ask("FT.SEARCH", name, "none") == [0] for name in "abcdei"), timeout=60)
     return nodes
 
 
@@ -260,7 +260,7 @@ def a_rolling_restart_fails_no_search():
             each.restart()
             wait_for("it is ready", lambda each=each: is_ready(each), timeout=60)
             wait_for("it leads", lambda each=each: each.client().ask("CLUSTER", "TRANSFER", 0, node_id(each)) and raft(each)["role"] == "leader")
-            equal(each.client()(*COUNT), [scaled(2500)])
+            equal(each.client()(*COUNT), [scaled(1000)])
     equal(refusals, [])
 
 

@@ -378,7 +378,10 @@ void ClusterTransfer(ExecContext& ctx) {
     return ctx.Error("ERR Node " + FormatId(id) +
                      " lacks too much of the log, or is being repaired");
   }
-  if (status.has_value() && all != nullptr && all->LacksIndexes(core, ctx.partition(), id)) {
+  // A node asks for requests that need one leader, and these can't wait for a build.
+  const bool is_by_node = ctx.caller.address.empty();
+  if (!is_by_node && status.has_value() && all != nullptr &&
+      all->LacksIndexes(core, ctx.partition(), id)) {
     return ctx.Error("TRYAGAIN Node " + FormatId(id) + " is still building its search indexes");
   }
   switch (ctx.partition().handover().Transfer(id, {})) {

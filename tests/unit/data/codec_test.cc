@@ -176,7 +176,7 @@ TEST_CASE("databases record round trip, cuts and contradictions") {
   CHECK(code(map) == Code::kCorruption);  // 7 twice
   std::string newer;
   AppendDatabaseMap(&newer, DatabaseMap::Initial());
-  newer[0] = kWideFormat + 1;
+  newer[0] = kCentresFormat + 1;
   CHECK(ParseDatabaseMap(newer, &map).code() == Code::kUnsupported);
 }
 
@@ -391,6 +391,22 @@ TEST_CASE("databases above 15 share no number with those that a store of 0.3.0 h
   CHECK(again == old);
   map.physical[16] = map.next++;
   CHECK((map.WasIssued(kFirstReservedDatabase) && !map.IsLive(kFirstReservedDatabase)));
+}
+
+TEST_CASE("a map of databases has the format of 0.4.0 unless an index has a centre") {
+  DatabaseMap map = DatabaseMap::Initial();
+  map.indexes[1] = {{"plain", {"SCHEMA"}, {}, 7}, {"centred", {"SCHEMA"}, {"alias"}, 8}};
+  for (const bool has_centre : {false, true}) {
+    if (has_centre) map.indexes[1][1].centres = {"", "bytes"};
+    std::string bytes;
+    AppendDatabaseMap(&bytes, map);
+    CHECK(bytes[0] == (has_centre ? kCentresFormat : kIndexesFormat));
+    DatabaseMap parsed;
+    CHECK(ParseDatabaseMap(bytes, &parsed).ok());
+    CHECK(parsed == map);
+    bytes.pop_back();
+    CHECK(ParseDatabaseMap(bytes, &parsed).code() == Code::kCorruption);
+  }
 }
 
 TEST_CASE("a map of databases has the old format unless one of them is in memory") {

@@ -3,9 +3,10 @@
 
 #include <algorithm>
 #include <numeric>
-#include <random>
 #include <string>
 #include <vector>
+
+#include "base/rng.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
 #include <doctest/doctest.h>
@@ -17,10 +18,11 @@ constexpr size_t kSketchedDimensions = 384;
 
 // Vectors in groups of 20, around a common offset.
 std::vector<std::string> GroupedVectors(const VectorSpace& space, double offset, size_t count) {
-  std::mt19937_64 random(1);
-  std::normal_distribution<double> normal;
+  Rng rng(1);
+  // Evenly distributed, with the variance 1.
+  const auto noise = [&rng] { return (static_cast<double>(rng.Below(3465)) - 1732) / 1000; };
   const auto around = [&](std::vector<double> numbers, double deviation) {
-    for (double& number : numbers) number += deviation * normal(random);
+    for (double& number : numbers) number += deviation * noise();
     return numbers;
   };
   const std::vector<double> common = around(std::vector<double>(space.dimensions), offset);
@@ -58,6 +60,7 @@ Exclusion ExclusionWith(const VectorSpace& space, std::string_view centre,
     std::vector<float> bounds(rows.size());
     sketches.Bound(sketches.OfQuery(query), /*margin=*/2, rows, bounds.data());
     std::vector<float> distances;
+    distances.reserve(vectors.size());
     for (const std::string& other : vectors) distances.push_back(space.Distance(query, other));
     std::vector<float> sorted = distances;
     std::ranges::sort(sorted);
@@ -75,7 +78,7 @@ TEST_CASE("with a centre, sketches exclude vectors that share an offset") {
     const VectorSpace space{NumberTypes().data(), kSketchedDimensions, metric};
     const std::vector<std::string> vectors = GroupedVectors(space, /*offset=*/4, 1000);
     CHECK(ExclusionWith(space, "", vectors).measured > 0.5);
-    const std::string centre = BetterCentre(space, "", SampleOf(vectors)).value();
+    const std::string centre = BetterCentre(space, "", SampleOf(vectors)).value_or("");
     const Exclusion centred = ExclusionWith(space, centre, vectors);
     CHECK(centred.measured < 0.1);
     CHECK(centred.found > 0.99);

@@ -29,7 +29,15 @@ TEST_CASE("node heartbeats have one form, and nothing else is read") {
   CHECK(read.empty());
   CHECK(DecodeLiveness("", &read).code() == Code::kCorruption);
   CHECK(DecodeLiveness(bytes.substr(0, bytes.size() - 1), &read).code() == Code::kCorruption);
-  CHECK(DecodeLiveness("\x02" + bytes.substr(1), &read).code() == Code::kUnsupported);
+  CHECK(DecodeLiveness("\x03" + bytes.substr(1), &read).code() == Code::kUnsupported);
+
+  const std::vector<GroupLiveness> building = {{0, 7}, {1, 0, /*lacks_indexes=*/true}};
+  std::string longer = EncodeLiveness(building);
+  REQUIRE(DecodeLiveness(longer, &read).ok());
+  CHECK(read == building);
+  CHECK((bytes[0] == 1 && longer[0] == 2));
+  longer.back() = 0;
+  CHECK(DecodeLiveness(longer, &read).code() == Code::kCorruption);
 }
 
 TEST_CASE(
