@@ -1,6 +1,7 @@
 """The part of tests/bench/run about indexes. Their peer is a Redis whose client keeps sets and sorted sets itself."""
 
 import argparse
+import concurrent.futures
 import contextlib
 import itertools
 import random
@@ -134,6 +135,76 @@ def measure(ours: Server, redis: Server, keys: int, options: argparse.Namespace)
         compare(f"{name}, to a script", {ours: search, redis: lambda: [words(f"EVALSHA {sha} 1 seen {any_key()}")]}, options)
     locks_beside_searches(ours, 0.2 if options.smoke else 4)
     compare("HSET, to a MULTI", {ours: lambda: write(any_key(), keys)[:1], redis: lambda: [[b"MULTI"], *write(any_key(), keys), [b"EXEC"]]}, options)
+
+
+def pings_ms(server: Server, is_over: Callable[[], bool]) -> list[float]:
+    """In rising order."""
+    times = [0.0]
+    with socket.create_connection(("127.0.0.1", server.port)) as link:
+        while not is_over():
+            began = time.monotonic()
+            link.sendall(b"PING\r\n")
+            link.recv(100)
+            times.append(1000 * (time.monotonic() - began))
+            time.sleep(0.001)
+    return sorted(times)
+
+
+def bulk_load(server: Server, keys: int) -> None:
+    vocabulary = [f"w{random.getrandbits(30):x}" for _ in range(20_000)]
+    texts = [" ".join(random.choices(vocabulary, k=100)).encode() for _ in range(997)]
+    writes = (encode(b"HSET", b"d:%d" % (n % 20_000), b"t", texts[n % 997]) for n in range(keys))
+    pipelines = [b"".join(itertools.islice(writes, 100)) + encode(b"PING") for _ in range(keys // 100)]
+    seconds_of(server, "FT.CREATE texts PREFIX 1 d: SCHEMA t TEXT")
+    replies: list[bytes] = []
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        began, load = time.monotonic(), pool.submit(rate, server, pipelines)
+        pings = pool.submit(pings_ms, server, load.done)
+        while not load.done():
+            replies.append(server.command(*words("FT.SEARCH texts absent")))
+            time.sleep(0.02)
+        load.result()
+    seconds_of(server, "FT.SEARCH texts absent")
+    failed = sum(reply.startswith(b"-") for reply in replies)
+    print(f"  a bulk load indexes {keys / (time.monotonic() - began):.0f} texts a second; {failed} of {len(replies)} searches fail; ", end="")
+    print(f"PING takes {statistics.median(pings.result()):.1f} ms")
+
+
+def new_words(server: Server, count: int) -> None:
+    texts = [" ".join(f"w{random.getrandbits(40):x}ing" for _ in range(count)).encode() for _ in range(10)]
+    seconds_of(server, "FT.CREATE words PREFIX 1 w: SCHEMA t TEXT")
+
+    def write() -> None:
+        for number, text in enumerate(texts):
+            server.command(b"HSET", b"w:%d" % (number % 5), b"t", text)
+        seconds_of(server, "FT.SEARCH words absent")
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        print(f"  beside texts with {count} new words, PING takes {pings_ms(server, pool.submit(write).done)[-1]:.0f} ms at most")
+
+
+def many_indexes(server: Server, keys: int) -> None:
+    """Beside strings, each covers one hash."""
+    server.send([b"SET", b"s:%d" % n, b"v"] for n in range(keys))
+    seconds = []
+    for numbers in (range(1), range(1, 200)):
+        server.send(words(line) for n in numbers for line in (f"HSET t{n}:1 a x", f"FT.CREATE i{n} PREFIX 1 t{n}: SCHEMA a TAG"))
+        server.stop()
+        server.start()
+        for n in range(numbers.stop):
+            seconds_of(server, f"FT.SEARCH i{n} *")
+        seconds.append(server.cpu_s())
+    print(f"  beside {keys} strings, a start takes {seconds[0]:.2f} s of CPU time with one small index, and {seconds[1]:.2f} s with 200")
+
+
+def searches_under_load(options: argparse.Namespace) -> None:
+    size = 2000 if options.smoke else 200_000
+    for program in (None, *options.other_build):
+        print(program or "this build")
+        for measure_one, count in ((bulk_load, size), (new_words, size // 5), (many_indexes, size)):
+            with contextlib.closing(Server("holdfast", ["--cores", "1", "--partitions", "1"], program=program)) as server:
+                server.start()
+                measure_one(server, count)
 
 
 def searches(options: argparse.Namespace) -> None:
