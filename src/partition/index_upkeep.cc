@@ -167,7 +167,7 @@ void IndexUpkeep::Work() {
       goes_on |= index->owed_keys > 0;
     }
     const int64_t now_ns = clock.MonotonicNs();
-    const int64_t until_ns = now_ns + std::max(kBacklogSliceNs, now_ns - began_ns);
+    const int64_t until_ns = now_ns + std::clamp(now_ns - began_ns, kBacklogSliceNs, kMostOwedNs);
     for (data::Index* const index : behind) goes_on |= WorkOnBacklog(database, *index, until_ns);
     database.indexes->Recount();
   });

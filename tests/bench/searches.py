@@ -4,6 +4,7 @@ import argparse
 import concurrent.futures
 import contextlib
 import itertools
+import os
 import random
 import selectors
 import socket
@@ -11,6 +12,7 @@ import statistics
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from own import await_rest
 from servers import Server, encode, median_ratio
@@ -193,7 +195,9 @@ def many_indexes(server: Server, keys: int) -> None:
         server.start()
         for n in range(numbers.stop):
             seconds_of(server, f"FT.SEARCH i{n} *")
-        seconds.append(server.cpu_s())
+        # With the threads that have ended.
+        ticks = Path(f"/proc/{server.process.pid}/stat").read_text().rsplit(")")[-1].split()[11:13]
+        seconds.append(sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"))
     print(f"  beside {keys} strings, a start takes {seconds[0]:.2f} s of CPU time with one small index, and {seconds[1]:.2f} s with 200")
 
 
@@ -201,7 +205,7 @@ def searches_under_load(options: argparse.Namespace) -> None:
     size = 2000 if options.smoke else 200_000
     for program in (None, *options.other_build):
         print(program or "this build")
-        for measure_one, count in ((bulk_load, size), (new_words, size // 5), (many_indexes, size)):
+        for measure_one, count in ((bulk_load, size), (new_words, size // 5), (many_indexes, 5 * size)):
             with contextlib.closing(Server("holdfast", ["--cores", "1", "--partitions", "1"], program=program)) as server:
                 server.start()
                 measure_one(server, count)
