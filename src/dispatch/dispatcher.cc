@@ -221,18 +221,21 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
 
 // Whether too much waits on the way of the request. Asked only when something waits at all.
 bool MustWait(const Client& client, const Command& command, Args args, const Destination& where) {
-  Router& router = client.core->router();
-  if (command.has(kRunsQueued)) {
-    const Destination& all = client.queued_at;
-    return !all.any_key && all.of_keys.size() == 1 &&
-           router.Full(all.of_keys[0], client.queued_bytes);
-  }
-  if (command.route == Route::kSession) return false;
-  size_t bytes = 0;
+  const bool is_exec = command.has(kRunsQueued);
+  if (!is_exec && command.route == Route::kSession) return false;
+  size_t bytes = is_exec ? client.queued_bytes : 0;
   for (const std::string_view arg : args) bytes += arg.size();
-  const auto is_full = [&router, bytes](uint32_t partition) {
+  // Each client may have one short request under way. Otherwise a lock would wait for as long as
+  // the pipelines of a bulk load keep the way full.
+  constexpr size_t kShortBytes = 2048;
+  if (bytes <= kShortBytes && client.replies.open_slots() == 0) return false;
+  const auto is_full = [&router = client.core->router(), bytes](uint32_t partition) {
     return router.Full(partition, bytes);
   };
+  if (is_exec) {
+    const Destination& all = client.queued_at;
+    return !all.any_key && all.of_keys.size() == 1 && is_full(all.of_keys[0]);
+  }
   const bool has_keys = command.runs_on_keys();
   return has_keys ? std::ranges::any_of(where.of_keys, is_full)
                   : std::ranges::any_of(client.core->engine().map().partition_ids(), is_full);

@@ -370,9 +370,13 @@ bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
 bool IndexUpkeep::MustWaitFor(const data::Database& database, data::Index& index,
                               bool writes_first) const {
   const int64_t now_ms = host_->clock().MonotonicMs();
-  // Notes when the wait has begun, and returns whether it may go on.
+  // Notes when the wait has begun or got on, and returns whether it may go on.
   const auto keep_waiting = [&] {
-    if (index.awaited_since_ms == 0) index.awaited_since_ms = now_ms;
+    const bool has_progress = !index.is_pinned() && index.backlog() < index.least_awaited_backlog;
+    if (index.awaited_since_ms == 0 || has_progress) {
+      index.awaited_since_ms = now_ms;
+      index.least_awaited_backlog = index.is_pinned() ? UINT64_MAX : index.backlog();
+    }
     return now_ms - index.awaited_since_ms < host_->config().cluster_retry_timeout_ms;
   };
   const auto would_change_index = [&] {

@@ -97,7 +97,7 @@ def searches_work_beside_documents_and_in_a_cluster():
 @test(120)
 def only_writes_of_covered_keys_wait_for_the_index():
     """One script leaves the indexes far behind. They have no prefix, so the other keys differ only in their types."""
-    server = Server(partitions=1, cores=1, cluster_retry_timeout=600_000)
+    server = Server(partitions=1, cores=1)
     c = server.client(timeout=120)
     create_costly_indexes(c)
     script = "for i = 1, ARGV[1] do redis.call('HSET', ARGV[2] .. i, 't', ARGV[3]) end"
@@ -113,6 +113,7 @@ def only_writes_of_covered_keys_wait_for_the_index():
     for _ in range(3):
         assert c("LOCK", "lock", "me", 60_000) and c("INCR", "count") and c("EVAL", "return redis.call('SET', KEYS[1], 1)", 1, "string")
     equal([writer.has_reply() for writer in writers + loaders], [False] * 7)
+    assert c(*COUNT)[0] >= scaled(6000) - 1  # however long that takes
     equal([writer.read() for writer in writers + loaders], [1, 1, 1, None, 1, 1, 1])
     equal(c(*COUNT), [scaled(6000) + 5])
 
@@ -127,7 +128,7 @@ def a_search_waits_for_what_was_written_under_a_pin():
     slow.send(*slow_search(60_000))
     wait_for("it has begun", lambda: info(c, "i")["number_of_uses"] > uses)
     c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:new' .. i, 't', ARGV[2]) end", 0, scaled(3000), " ".join(WORDS[:2000]))
-    c("CONFIG", "SET", "cluster-retry-timeout", 50)
+    c("CONFIG", "SET", "cluster-retry-timeout", 200)
     equal(c(*COUNT), [1000 + scaled(3000)])
 
 

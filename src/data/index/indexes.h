@@ -93,8 +93,10 @@ class Index {
   // The following times are monotonic, and 0 while they don't apply.
   // Since when the index is too far behind for searches.
   int64_t late_since_ms = 0;
-  // Since when a request waits for the pins to go, or for the index to catch up.
+  // Since when a request waits for the pins to go, or for the backlog to get below the least that
+  // it has seen.
   int64_t awaited_since_ms = 0;
+  uint64_t least_awaited_backlog = 0;
   // Until when new searches wait, so that a transaction or other clients get their turn.
   int64_t reserved_until_ms = 0;
   // Until when a follower doesn't ask again for cold keys that changed while they were loaded.
