@@ -225,10 +225,9 @@ bool MustWait(const Client& client, const Command& command, Args args, const Des
   if (!is_exec && command.route == Route::kSession) return false;
   size_t bytes = is_exec ? client.queued_bytes : 0;
   for (const std::string_view arg : args) bytes += arg.size();
-  // Each client may have one short request under way. Otherwise a lock would wait for as long as
+  // Each client may have one small request under way. Otherwise a lock would wait for as long as
   // the pipelines of a bulk load keep the way full.
-  constexpr size_t kShortBytes = 2048;
-  if (bytes <= kShortBytes && client.replies.open_slots() == 0) return false;
+  if (bytes <= Router::kLargeBytes && client.replies.open_slots() == 0) return false;
   const auto is_full = [&router = client.core->router(), bytes](uint32_t partition) {
     return router.Full(partition, bytes);
   };

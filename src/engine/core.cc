@@ -381,17 +381,17 @@ void Core::WaitUntilCalm(Client* client) { waiting_for_calm_.push_back(client->i
 void Core::WaitForRoom(Client* client) { waiting_for_room_.push_back(client->id); }
 
 void Core::ResumeWaiting() {
-  if (Overloaded()) {
-    // When the cause ends, a message to this loop tells so, except for another core's full queue.
-    ArmTick(clock().MonotonicMs() + 1);
-    return;
-  }
-  ResumeAll(&waiting_for_calm_);
+  // Those that have to wait on come back at once.
+  if (!Overloaded(/*has_held=*/false)) ResumeAll(&waiting_for_calm_);
+  // When the cause ends, a message to this loop tells so, except for another core's full queue.
+  if (!waiting_for_calm_.empty()) ArmTick(clock().MonotonicMs() + 1);
 }
 
 void Core::ResumeAll(std::vector<uint64_t>* ids) {
   std::vector<uint64_t> taken;
   taken.swap(*ids);
+  // The first ones may take all the room again, so each is first in its turn.
+  if (!taken.empty()) std::rotate(taken.begin(), taken.begin() + 1, taken.end());
   for (const uint64_t id : taken) {
     if (Client* client = FindClient(id)) client->Resume();
   }

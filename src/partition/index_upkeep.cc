@@ -52,8 +52,16 @@ bool CatchUpBriefly(data::Index& index, const Clock& clock) {
   return index.backlog() == 0;
 }
 
-bool IsOutrun(const data::Index* index) {
-  return static_cast<int64_t>(index->owed_keys) * index->ns_per_key > kMostOwedNs;
+int64_t OwedNs(const data::Index& index) {
+  return static_cast<int64_t>(index.owed_keys) * index.ns_per_key;
+}
+
+// A request over several partitions needs all of them at one moment, and would find each one just
+// outrun again by other writers. So it has twice their limit. Beyond that all wait until nothing is
+// owed, or such requests could keep the others out.
+bool IsOutrun(const data::Index& index, bool for_several_partitions) {
+  if (index.is_far_behind && index.owed_keys > 0) return true;
+  return OwedNs(index) > (for_several_partitions ? 2 * kMostOwedNs : kMostOwedNs);
 }
 
 // Indexes the owed keys, no longer than until this monotonic time.
@@ -160,10 +168,12 @@ void IndexUpkeep::Work() {
     const int64_t began_ns = clock.MonotonicNs();
     for (data::Index* const index : behind) {
       if (index->owed_keys == 0) continue;
-      wakes_ |= IsOutrun(index);
+      wakes_ |= IsOutrun(*index, /*for_several_partitions=*/false);
+      const bool is_far_behind = IsOutrun(*index, /*for_several_partitions=*/true);
       PayOwedKeys(*index, clock, owed_until_ns);
       // A follower holds up no writer, and shouldn't begin to lead by doing so for long.
       if (!partition_->ready()) index->owed_keys = 0;
+      index->is_far_behind = is_far_behind && index->owed_keys > 0;
       goes_on |= index->owed_keys > 0;
     }
     const int64_t now_ns = clock.MonotonicNs();
@@ -280,13 +290,13 @@ bool IndexUpkeep::Writes(const Request& request, const data::Index& index) const
   });
 }
 
-bool IndexUpkeep::WritesOutrunIndex(const Request& request) const {
+bool IndexUpkeep::WritesOutrunIndex(const Request& request, bool is_multi_partition) const {
   const Command& command = *request.command;
   const data::Keyspace& keyspace = partition_->keyspace();
   bool writes = false;
   VisitIndexed(keyspace, [&](const data::Database& database) {
     for (const data::Index* const index : database.indexes->behind()) {
-      if (writes || !IsOutrun(index)) continue;
+      if (writes || !IsOutrun(*index, is_multi_partition)) continue;
       if (RunsScript(command)) {
         // It may select any database.
         const auto written = database.indexes->UsedBy(request.args[1], Use::kWrite);
@@ -306,7 +316,8 @@ bool IndexUpkeep::MustWaitToWrite(uint32_t db, std::string_view key) const {
   const data::Database& database = *keyspace.Logical(db);
   if (database.indexes == nullptr) return false;
   return std::ranges::any_of(database.indexes->behind(), [&](const data::Index* index) {
-    if (!IsOutrun(index) || !index->HasPrefixOf(key)) return false;
+    if (!IsOutrun(*index, /*for_several_partitions=*/true) || !index->HasPrefixOf(key))
+      return false;
     const data::Object* const object = database.table.Find(keyspace.Hash(key));
     return object == nullptr || index->Covers(*object);
   });
@@ -320,7 +331,7 @@ void IndexUpkeep::NoteScriptWrite(const ExecContext& context) const {
   if (script == nullptr || indexes == nullptr) return;
   for (data::Index* const index : indexes->behind()) {
     // The script's text is hashed each time, so only while it matters.
-    if (IsOutrun(index) && Writes(inner, *index)) {
+    if (IsOutrun(*index, /*for_several_partitions=*/false) && Writes(inner, *index)) {
       indexes->NoteScript(script->args[1], Use::kWrite, index);
     }
   }
@@ -335,13 +346,13 @@ bool IndexUpkeep::IsLate(const data::Index& index) const {
 
 // The backlog of a built index needs no limit: it shrinks, however many keys are written.
 bool IndexUpkeep::IsOverdue(const data::Index& index) const {
-  if (index.is_built && !index.has_cold_keys()) return false;
+  if (index.is_built && !index.has_cold_keys() && !IsPaused(index)) return false;
   return index.late_since_ms != 0 && IsLate(index) &&
          host_->clock().MonotonicMs() - index.late_since_ms >=
              host_->config().cluster_retry_timeout_ms;
 }
 
-bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
+bool IndexUpkeep::MustWait(std::span<const Request> requests, bool is_multi_partition) const {
   bool has_written = false;
   for (const Request& request : requests) {
     const Command& command = *request.command;
@@ -361,7 +372,7 @@ bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
       });
       if (waits) return true;
     }
-    if (command.may_write() && WritesOutrunIndex(request)) return true;
+    if (command.may_write() && WritesOutrunIndex(request, is_multi_partition)) return true;
     has_written |= command.may_write();
   }
   return false;

@@ -45,8 +45,8 @@ class IndexUpkeep {
   // Whether one of the requests, which run as a unit, has to wait for an index. A script counts as
   // a search or write of the indexes that it has searched or written before. Breaks the pins of an
   // index that has made requests wait for cluster-retry-timeout.
-  bool MustWait(std::span<const Request> requests) const;
-  // Whether a write of this key, by a command that isn't known here, has to wait.
+  bool MustWait(std::span<const Request> requests, bool is_multi_partition) const;
+  // Whether a distributed transaction that may write this key has to wait.
   bool MustWaitToWrite(uint32_t db, std::string_view key) const;
   // The command, which a script has called, has changed keys.
   void NoteScriptWrite(const ExecContext& context) const;
@@ -62,7 +62,7 @@ class IndexUpkeep {
                                           int64_t now_ms);
 
  private:
-  bool WritesOutrunIndex(const Request& request) const;
+  bool WritesOutrunIndex(const Request& request, bool is_multi_partition) const;
   // Whether the request writes a key of this partition that the index covers, now or afterwards.
   bool Writes(const Request& request, const data::Index& index) const;
   // `writes_first`: the request may change keys before it searches.

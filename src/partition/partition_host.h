@@ -107,6 +107,12 @@ class PartitionHost {
   virtual std::string_view WhyNoNewRecords() const { return {}; }
   // Whether every member speaks this protocol version (base/protocol.h).
   virtual bool AllRead(uint16_t) const { return true; }
+  // Whether searches heed the client's library, and default-dialect. Not beside release 0.4.0,
+  // since all leaders have to answer alike. A node that has just started doesn't know the cluster's
+  // version, and its clients mustn't get another form meanwhile.
+  bool MayHeedLibraries() const {
+    return AllRead(kProtocolWithLibraries) || !AllRead(kProtocolWithIndexes);
+  }
   // The nodes in standby zones.
   virtual std::span<const raft::NodeId> standbys() const { return {}; }
   // The error for a client that names this database; empty: there is one.

@@ -114,8 +114,14 @@ void RdbWriter::Rewind(bool element_times) {
 void RdbWriter::AppendBeginning(std::string* out) const {
   out->append(element_times_ ? kMagicWithElementTimes : kMagic);
   auto about = options_.about;
-  if (databases(0).HasIndexes())
-    AppendDatabaseMap(&about.emplace_back(kAboutIndexes, "").second, databases(0));
+  if (databases(0).HasIndexes()) {
+    // Release 0.4.0 couldn't read centres, and a newer reader finds its own.
+    data::DatabaseMap map = databases(0);
+    for (data::IndexDefinitions& definitions : map.indexes) {
+      for (data::IndexDefinition& index : definitions) index.centres.clear();
+    }
+    AppendDatabaseMap(&about.emplace_back(kAboutIndexes, "").second, map);
+  }
   for (const auto& [name, value] : about) {
     AppendNumber(out, kAbout);
     AppendRdbString(out, name);

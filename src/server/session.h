@@ -51,8 +51,8 @@ class Session final : public engine::Client, public net::ConnectionHandler {
 
   // The memory that the client holds, without unused room in buffers. Else a client that only
   // announces a large bulk could have others evicted.
-  bool has_closed_its_side() const override { return input_ended_; }
   size_t held_bytes() const { return memory_bytes() - input_free_bytes(); }
+  bool has_closed_its_side() const override { return input_ended_; }
   // False for one that is `closing`, but still delivers its last replies.
   bool is_closed() const { return closing && connection_.closed(); }
   // The connection is an end of http::Link: the client is the program at the HTTP port.

@@ -9,9 +9,10 @@ import random
 import socket
 import time
 
-from distributed_loads import apart, transaction
+from distributed_loads import KEYS, apart, transaction
 from harness import Client, ReplyError, Server, equal, long, main, sanitized, scaled, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, node_id, others, raft
+from resp import encode
 from search_model import info
 
 WORDS = [f"w{random.getrandbits(30):x}" for _ in range(20_000)]
@@ -118,6 +119,37 @@ def only_writes_of_covered_keys_wait_for_the_index():
     equal(c(*COUNT), [scaled(6000) + 5])
 
 
+def others_beside_a_load(entry: Server, leaders: list[Server]) -> None:
+    """Deep pipelines keep the indexes outrun, and all ways to them full. The load doesn't end before the others have been served."""
+    c, keys = entry.client(timeout=60), [f"small:{{{key}}}" for key in KEYS]
+    create_costly_indexes(c)
+    load = b"".join(encode("HSET", f"d:{i}", "t", text) for i, text in enumerate(TEXTS))
+    loaders = [entry.client(timeout=120) for _ in range(12)]
+
+    def keep_full(loader: Client) -> None:
+        loader.send_raw(load)
+        loader.read_n(len(TEXTS))
+
+    with working(*(lambda one=one: keep_full(one) for one in loaders)):
+        wait_for("the load has begun", lambda: sum(calls(each.client(), "hset") for each in leaders) > 3000, timeout=60)
+        before = sum(calls(each.client(), "hset") for each in leaders)
+        for number in range(5):
+            assert c("LOCK", f"lock:{number}", "me", 60_000)
+            equal(transaction(c, *(("HINCRBY", key, "n", 1) for key in keys)), [number + 1] * len(keys))
+        written = sum(calls(each.client(), "hset") for each in leaders) - before
+    assert written < 5 * len(loaders) * len(TEXTS), "each has waited for all that was queued"
+
+
+@long
+@test(300)
+def locks_and_transactions_over_several_partitions_pass_a_bulk_load():
+    others_beside_a_load(alone := Server(partitions=4, cores=2), [alone])
+    nodes = cluster(partitions=1, cores=1, rebalance="no")
+    others_beside_a_load(nodes[1], nodes[:1])
+    nodes = apart()
+    others_beside_a_load(nodes[1], nodes)
+
+
 @test(120)
 def a_search_waits_for_what_was_written_under_a_pin():
     server = Server(partitions=1, cores=1)
@@ -169,19 +201,23 @@ def short_searches_pass_long_ones_and_the_oldest_finishes():
 
 
 @test
-def a_search_of_a_client_that_may_have_left_runs_last():
+def searches_of_clients_that_may_have_left_get_little_time():
     server = Server(partitions=1, cores=1)
     c = with_tags(server.client())
+    closed, uses = [server.client() for _ in range(70)], info(c, "i")["number_of_uses"]
+    for each in closed:
+        each.send(*slow_search(10_000))
+        each.socket.shutdown(socket.SHUT_WR)
+    wait_for("they have begun", lambda: info(c, "i")["number_of_uses"] >= uses + len(closed))
+    equal(c(*slow_search(scaled(100))), [0])  # they take none of the places, and little time
+    assert not closed[0].has_reply()
+    c("CLIENT", "KILL", "TYPE", "normal")
+
+    server.client().send(*slow_search(60_000))
     half_closed = server.client()
-    half_closed.send(*slow_search(10))
+    half_closed.send(*slow_search(scaled(100)))
     half_closed.socket.shutdown(socket.SHUT_WR)
     equal(half_closed.read(), [0])
-    older, uses = server.client(), info(c, "i")["number_of_uses"]
-    older.send(*slow_search(60_000, timeout_ms=3000))
-    older.socket.shutdown(socket.SHUT_WR)
-    wait_for("it has begun", lambda: info(c, "i")["number_of_uses"] > uses)
-    c.send(*slow_search(60_000, timeout_ms=3000))
-    assert str(older.read()).startswith("TRYAGAIN Timeout limit"), "as the oldest it would have had most of the time"
 
 
 @sanitized

@@ -29,6 +29,7 @@ bool Index::CatchUp() {
   const uint64_t before = pending();
   if (Step()) {
     if (owed_keys > 0 && pending() < before) --owed_keys;
+    is_far_behind &= owed_keys > 0;
     CHECK_MSG(owed_keys <= pending(), "writers would wait for keys that aren't pending");
     return true;
   }

@@ -88,6 +88,7 @@ class Index {
   // since; and what one of them has taken lately.
   uint64_t owed_keys = 0;
   int64_t ns_per_key = 20'000;
+  bool is_far_behind = false;  // it has owed too much for any writer, and hasn't paid it all yet
   // The record key of the last cold value that was asked for.
   std::string awaited_value;
   // The following times are monotonic, and 0 while they don't apply.

@@ -17,12 +17,6 @@ data::Author AuthorOf(const Client& client) {
   return {client.core->engine().author_node(), client.id};
 }
 
-// Not beside release 0.4.0, since all leaders have to answer a search alike. A node that has just
-// started doesn't know the cluster's version, and its clients mustn't get another form meanwhile.
-bool MayNameLibraries(const Core& core) {
-  return core.AllRead(kProtocolWithLibraries) || !core.AllRead(kProtocolWithIndexes);
-}
-
 }  // namespace
 
 Caller CallerOf(const Client& client) {
@@ -30,7 +24,7 @@ Caller CallerOf(const Client& client) {
   caller.protocol = client.protocol;
   caller.no_touch = client.no_touch;
   caller.no_evict = client.no_evict && client.core->AllRead(kProtocolWithNoEvict);
-  if (client.library != LibraryKind::kOther && MayNameLibraries(*client.core))
+  if (client.library != LibraryKind::kOther && client.core->MayHeedLibraries())
     caller.library = client.library;
   caller.unconfirmed =
       client.core->config().reads == Reads::kLocal || client.core->MayAnswerReadsEarly();

@@ -61,7 +61,7 @@ class Forwarding final : public RouterHost {
   // Items of kinds kRequest, kReply, kCancel and kNotice. Closes links that send nonsense.
   void OnItem(uint64_t link, transport::ItemKind kind, std::string_view bytes);
   void OnLinkDown(uint64_t link);
-  // Whether the link that PeerServer names so is still up.
+  // See PeerServer::PresenceOf.
   Presence PresenceOf(uint64_t caller, uint64_t request) const {
     return server_.PresenceOf(caller, request);
   }

@@ -118,7 +118,7 @@ class Router {
   // Larger requests have limits of their own, so that nobody waits for what takes long on its way.
   static constexpr size_t kLargeBytes = size_t{64} << 10;
   // Limits of one lane. A client whose next request is for a full lane has to wait, unless that is
-  // short and its only one. Blocking requests don't count once they are sent: what would serve them
+  // small and its only one. Blocking requests don't count once they are sent: what would serve them
   // has to get through.
   static constexpr size_t kMaxLaneRequests = 8192;
   static constexpr size_t kMaxLaneBytes = size_t{8} << 20;

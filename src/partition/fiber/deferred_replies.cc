@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <exception>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -19,6 +20,8 @@ namespace {
 // short one.
 constexpr size_t kMostSearchesAtOnce = 64;
 constexpr size_t kMostOtherReadsAtOnce = 4;
+// The searches of clients that may have left get one slice in so many, and run one at a time.
+constexpr uint64_t kTurnsPerDoubtful = 5;
 constexpr int64_t kAskPresencesMs = 100;
 
 struct Unwanted {};
@@ -64,6 +67,8 @@ struct DeferredReplies::Reply {
     const auto is_lost = [](const auto& gate) { return gate->state == WatchedGate::State::kLost; };
     return std::ranges::none_of(gates, is_lost);
   }
+
+  bool is_doubtful_search() const { return *presence == Presence::kDoubtful && command.searches(); }
 
   void Refuse() {
     result = {};
@@ -209,6 +214,7 @@ size_t DeferredReplies::TakeTurn() {
   const int64_t now_ms = partition_->host()->clock().MonotonicMs();
   std::vector<size_t> wanted;
   std::vector<int64_t> took_ns;
+  std::optional<size_t> doubtful;  // the oldest
   size_t searches = 0;
   size_t others = 0;
   bool has_extra = false;  // a new search beyond the limit
@@ -216,26 +222,34 @@ size_t DeferredReplies::TakeTurn() {
     const Reply& reply = *replies_[i];
     // It ends in its next slice, and would keep its memory until then.
     if (*reply.presence == Presence::kGone || now_ms > reply.deadline_ms) return i;
+    if (reply.is_doubtful_search()) {
+      if (doubtful.has_value() && reply.fiber != nullptr) return i;  // see MustStartOver
+      doubtful = doubtful.value_or(i);
+      continue;
+    }
     if (!reply.command.searches()) {
       if (++others > kMostOtherReadsAtOnce) continue;
     } else if (++searches > kMostSearchesAtOnce) {
       if (has_extra || reply.took_ns >= kFirstSlicesNs) continue;
-      has_extra = *reply.presence == Presence::kThere;
+      has_extra = true;
     }
-    // Only a search has a timeout that ends its wait.
-    if (*reply.presence == Presence::kDoubtful && reply.command.searches()) continue;
     wanted.push_back(i);
     took_ns.push_back(reply.took_ns);
   }
-  return wanted.empty() ? 0 : wanted[order_.Next(took_ns)];
+  const bool is_for_doubtful = ++turns_ % kTurnsPerDoubtful == 0 || wanted.empty();
+  if (is_for_doubtful && doubtful.has_value()) return *doubtful;
+  return wanted[order_.Next(took_ns)];
 }
 
 bool DeferredReplies::MustStartOver(size_t at) const {
-  const auto is_search = [](const std::unique_ptr<Reply>& one) { return one->command.searches(); };
-  if (at < kMostSearchesAtOnce || !is_search(replies_[at])) return false;
-  const auto older = std::ranges::count_if(std::span(replies_).first(at), is_search);
-  return replies_[at]->took_ns >= kFirstSlicesNs &&
-         std::cmp_greater_equal(older, kMostSearchesAtOnce);
+  const Reply& reply = *replies_[at];
+  const auto older = std::span(replies_).first(at);
+  if (reply.is_doubtful_search()) return std::ranges::any_of(older, &Reply::is_doubtful_search);
+  if (!reply.command.searches() || reply.took_ns < kFirstSlicesNs) return false;
+  const auto counts = [](const std::unique_ptr<Reply>& one) {
+    return one->command.searches() && !one->is_doubtful_search();
+  };
+  return std::cmp_greater_equal(std::ranges::count_if(older, counts), kMostSearchesAtOnce);
 }
 
 void DeferredReplies::Continue() {

@@ -3,8 +3,8 @@
 // The command has taken a snapshot, and has its gates. To its partitions it is over, so that it
 // holds up no request, unlike one that is suspended (long_runs.h). Its job then writes the reply in
 // short slices (slices.h), each under the core locks of those partitions. It is given up when its
-// client, or the link to the client's node, is gone. While the client may be gone, it gets only the
-// slices that no other reply wants.
+// client, or the link to the client's node, is gone. While its client may be gone, a search
+// gets few slices.
 //
 // A part of the partition that ran the command, on that one's thread.
 #pragma once
@@ -59,6 +59,7 @@ class DeferredReplies {
   Account account_;
   std::vector<std::unique_ptr<Reply>> replies_;
   SliceOrder order_;
+  uint64_t turns_ = 0;
   int64_t asked_ms_ = 0;      // when AskPresences asked last
   int64_t scheduled_ns_ = 0;  // when the next slice became due
   bool is_scheduled_ = false;

@@ -86,7 +86,8 @@ Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request>
     }
     if (!admission.missing.empty()) admission.verdict = Verdict::kExpiry;
   }
-  if (keyspace_->has_indexes() && admission.runs() && indexes_.MustWait(requests)) {
+  if (keyspace_->has_indexes() && admission.runs() &&
+      indexes_.MustWait(requests, origin.is_multi_partition)) {
     admission.verdict = Verdict::kIndex;
   }
   if (admission.runs() && requests.size() == 1) {

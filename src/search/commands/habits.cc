@@ -13,10 +13,7 @@ constexpr int kValkeysDialect = 2;
 
 Habits HabitsAt(const engine::PartitionHost& node, const engine::Caller& caller) {
   Habits habits;
-  // All leaders have to read a query alike, and those of release 0.4.0 lack the option.
-  const bool has_older_nodes =
-      node.AllRead(kProtocolWithIndexes) && !node.AllRead(kProtocolWithLibraries);
-  if (!has_older_nodes) habits.dialect = static_cast<int>(node.config().default_dialect);
+  if (node.MayHeedLibraries()) habits.dialect = static_cast<int>(node.config().default_dialect);
   if (caller.library == engine::LibraryKind::kOther || caller.in_script) return habits;
   habits.is_for_valkey = true;
   habits.needs_arrays = caller.library == engine::LibraryKind::kGlide && caller.protocol == 3;
