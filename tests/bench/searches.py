@@ -168,7 +168,7 @@ def bulk_load(server: Server, keys: int) -> None:
         load.result()
     seconds_of(server, "FT.SEARCH texts absent")
     failed = sum(reply.startswith(b"-") for reply in replies)
-    print(f"  a bulk load indexes {keys / (time.monotonic() - began):.0f} texts a second; {failed} of {len(replies)} searches fail; ", end="")
+    print(f"  a bulk load writes {keys / (time.monotonic() - began):.0f} texts a second; {failed} of {len(replies)} searches fail; ", end="")
     print(f"PING takes {statistics.median(pings.result()):.1f} ms")
 
 
@@ -191,8 +191,9 @@ def many_indexes(server: Server, keys: int) -> None:
     seconds = []
     for numbers in (range(1), range(1, 200)):
         server.send(words(line) for n in numbers for line in (f"HSET t{n}:1 a x", f"FT.CREATE i{n} PREFIX 1 t{n}: SCHEMA a TAG"))
-        server.stop()
-        server.start()
+        for _ in range(2):  # the first start also tidies the store
+            server.stop()
+            server.start()
         for n in range(numbers.stop):
             seconds_of(server, f"FT.SEARCH i{n} *")
         # With the threads that have ended.

@@ -112,8 +112,8 @@ std::vector<float> Rotated(std::vector<float> numbers, float* length) {
 }
 
 // The sum of the query's levels where the signs are positive.
-HOLDFAST_ALSO_FOR("popcnt")
-int SumOfLevels(const uint64_t* signs, std::span<const uint64_t> planes) {
+[[gnu::always_inline]] inline int SumOfLevels(const uint64_t* signs,
+                                              std::span<const uint64_t> planes) {
   int sum = 0;
   for (size_t i = 0; i < planes.size(); i += kPlanes, ++signs) {
     sum += std::popcount(*signs & planes[i]) + 2 * std::popcount(*signs & planes[i + 1]) +
@@ -214,6 +214,7 @@ void Sketches::Set(RowId row, std::string_view vectors) {
   std::memcpy(words, &head, sizeof head);
 }
 
+HOLDFAST_ALSO_FOR("popcnt")
 void Sketches::Bound(const QuerySketch& query, float margin, std::span<const RowId> rows,
                      float* bounds) const {
   CHECK_MSG(query.centre == centre_, "the bounds would exclude true neighbours");

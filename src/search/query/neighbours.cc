@@ -51,12 +51,28 @@ void ScanVectors(const Probe& probe, const Segment& segment, const RowSet& rows,
     work->Step(some.size() * sketches->bytes_per_row() / 8);
   });
   const std::vector<Bounded> first = promising.Take();
-  for (const auto& [bound, row] : first) {
-    if (bound <= limit) measure(bound, row);
-  }
+  // A few at a time, so that their cache misses overlap.
+  constexpr size_t kAtOnce = 8;
+  std::vector<Bounded> next;
+  std::vector<RowId> next_rows;
+  const auto measure_next = [&] {
+    segment.PrefetchCells(next_rows);
+    for (const auto& [bound, row] : next) {
+      if (bound <= limit) measure(bound, row);
+    }
+    next.clear();
+    next_rows.clear();
+  };
+  const auto offer = [&](const Bounded& one) {
+    next.push_back(one);
+    next_rows.push_back(one.second);
+    if (next.size() == kAtOnce) measure_next();
+  };
+  for (const Bounded& one : first) offer(one);
   for (const Bounded& one : possible) {
-    if (one.first <= limit && (first.empty() || one > first.back())) measure(one.first, one.second);
+    if (one.first <= limit && (first.empty() || one > first.back())) offer(one);
   }
+  measure_next();
 }
 
 std::optional<float> DistanceOf(const Probe& probe, const Segment& segment, RowId row, Work* work) {
