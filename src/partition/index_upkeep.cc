@@ -344,9 +344,12 @@ bool IndexUpkeep::IsLate(const data::Index& index) const {
   return index.backlog() > 0 && IsPaused(index);
 }
 
-// The backlog of a built index needs no limit: it shrinks, however many keys are written.
+bool IndexUpkeep::IsOnlyBehindWrites(const data::Index& index) const {
+  return index.is_built && !index.has_cold_keys() && !IsPaused(index);
+}
+
 bool IndexUpkeep::IsOverdue(const data::Index& index) const {
-  if (index.is_built && !index.has_cold_keys() && !IsPaused(index)) return false;
+  if (IsOnlyBehindWrites(index)) return false;
   return index.late_since_ms != 0 && IsLate(index) &&
          host_->clock().MonotonicMs() - index.late_since_ms >=
              host_->config().cluster_retry_timeout_ms;
@@ -400,7 +403,7 @@ bool IndexUpkeep::MustWaitFor(const data::Database& database, data::Index& index
     index.BreakPins();
   }
   if (!writes_first && now_ms < index.reserved_until_ms) return true;
-  if (IsLate(index)) return !IsOverdue(index);
+  if (IsLate(index)) return IsOnlyBehindWrites(index) ? keep_waiting() : !IsOverdue(index);
   if (index.backlog() > 0) {
     const bool has_caught_up = CatchUpBriefly(index, host_->clock());
     if (!has_caught_up && keep_waiting()) return true;

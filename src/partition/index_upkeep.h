@@ -50,6 +50,8 @@ class IndexUpkeep {
   bool MustWaitToWrite(uint32_t db, std::string_view key) const;
   // The command, which a script has called, has changed keys.
   void NoteScriptWrite(const ExecContext& context) const;
+  // Whether only writes make up its backlog. Searches then wait for as long as that shrinks.
+  bool IsOnlyBehindWrites(const data::Index& index) const;
   // Whether searches have had to wait for a build, or for cold keys, for longer than
   // cluster-retry-timeout. They are refused then.
   bool IsOverdue(const data::Index& index) const;

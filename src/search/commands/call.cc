@@ -149,7 +149,7 @@ void Call::ThrowBehind(const Index& index) const {
     if (ctx.caller.in_transaction) ctx.Fail(kBuildIsPaused);
     throw Error{std::string(kBuildIsPaused)};
   }
-  if (index.is_built && !index.has_cold_keys()) {
+  if (partitions.front()->indexes().IsOnlyBehindWrites(index)) {
     if (ctx.caller.in_transaction) ctx.Fail(kBehindWrites);
     throw Error{std::string(kBehindWrites)};
   }
