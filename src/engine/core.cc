@@ -109,7 +109,11 @@ bool Core::TurnEnd() {
   if (log_->Start(MayWaitForDisk())) loop_.RequestErrand();
   forwarding_->TurnEnd();
   tracking_.TurnEnd();
-  if (!waiting_for_room_.empty() && router().TakeRoom()) ResumeAll(&waiting_for_room_);
+  if (!waiting_for_room_.empty() && router().TakeRoom()) {
+    // The first ones may take all the room again, so each is first in its turn.
+    std::ranges::rotate(waiting_for_room_, waiting_for_room_.begin() + 1);
+    ResumeAll(&waiting_for_room_);
+  }
   if (tells_waiting) TellWaitingCores();
   // To the other nodes, which write while this one does.
   if (transport_ != nullptr) transport_->Flush();
@@ -390,8 +394,6 @@ void Core::ResumeWaiting() {
 void Core::ResumeAll(std::vector<uint64_t>* ids) {
   std::vector<uint64_t> taken;
   taken.swap(*ids);
-  // The first ones may take all the room again, so each is first in its turn.
-  if (!taken.empty()) std::rotate(taken.begin(), taken.begin() + 1, taken.end());
   for (const uint64_t id : taken) {
     if (Client* client = FindClient(id)) client->Resume();
   }
