@@ -111,7 +111,7 @@ bool Core::TurnEnd() {
   tracking_.TurnEnd();
   if (!waiting_for_room_.empty() && router().TakeRoom()) {
     // The first ones may take all the room again, so each is first in its turn.
-    std::ranges::rotate(waiting_for_room_, waiting_for_room_.begin() + 1);
+    std::rotate(waiting_for_room_.begin(), waiting_for_room_.begin() + 1, waiting_for_room_.end());
     ResumeAll(&waiting_for_room_);
   }
   if (tells_waiting) TellWaitingCores();
