@@ -99,7 +99,7 @@ def a_centre_is_a_servers_own_matter():
     c("SET", "last", 1)
     wait_for("it has all", lambda: there.ask("GET", "last") == b"1")
     for each in (c, there):
-        assert model.are_centred(each)
+        wait_for("it has its centres", lambda each=each: model.are_centred(each))  # the follower has made the index anew
         model.check(each)
     equal(source.log_text().count("gets a snapshot"), 1)
 

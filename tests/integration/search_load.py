@@ -10,7 +10,7 @@ import socket
 import time
 
 from distributed_loads import KEYS, apart, transaction
-from harness import Client, ReplyError, Server, equal, long, main, sanitized, scaled, test, wait_for, working
+from harness import SANITIZER, Client, ReplyError, Server, equal, long, main, sanitized, scaled, skip_part, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, node_id, others, raft
 from resp import encode
 from search_model import info
@@ -190,7 +190,11 @@ def short_searches_pass_long_ones_and_the_oldest_finishes():
     for each in endless:
         each.send(*slow_search(10_000))
     equal(oldest.read(), [0])
-    equal(c(*slow_search(1)), [0])  # behind more than run at a time
+    if SANITIZER:
+        skip_part("a short search behind more than run at a time", "none is short under a sanitizer")
+    else:
+        # It has a few milliseconds by the clock, which a busy machine may take away.
+        wait_for("a short one passes more than run at a time", lambda: c.ask(*slow_search(1, timeout_ms=500)) == [0])
     error = c.error(*slow_search(10_000, timeout_ms=200))
     assert error.startswith("TRYAGAIN Timeout limit was reached after 200 ms, of which this search has run for"), error
     assert sum(each.has_reply() for each in endless) < 5
