@@ -4,8 +4,8 @@
 // The work runs between requests, in the turn after the writes, while their entry is on its way to
 // the disk. It first does the keys that writers have made pending, which are *owed*. While those
 // would take more than a few milliseconds, the index is *outrun*, and writes of its keys wait. Then
-// an older backlog, of a build or from under a pin, gets as much time again, and at least a short
-// slice. The build of a new index gets none while memory is full.
+// an older backlog, of a build or from under a pin, gets a slice that grows with that work. The
+// build of a new index gets none while memory is full.
 //
 // A part of its partition, on that one's thread.
 #pragma once

@@ -10,7 +10,7 @@ from distributed_loads import apart
 from harness import Client, ReplyError, Server, equal, main, scaled, test, wait_for, working
 from nodes import lead_all
 from redis_servers import follow
-from search_model import Embeddings, floats, info
+from search_model import Embeddings, calls, floats, info
 from shapes import reshape, settled
 
 
@@ -25,10 +25,6 @@ def nearest(c: Client, vectors: list) -> list:
     """Of all keys, the order is the same only if the bounds are."""
     options = ("NOCONTENT", "LIMIT", 0, 30, "DIALECT", 2)
     return [c("FT.SEARCH", metric, "*=>[KNN 30 @v $v]", "PARAMS", 2, "v", floats(one), *options) for metric in Embeddings.METRICS for one in vectors]
-
-
-def logged_centres(server: Server) -> int:
-    return int(server.client().info("commandstats").get("cmdstat_cluster|centre", "calls=0").split(",")[0].removeprefix("calls="))
 
 
 @test
@@ -66,12 +62,12 @@ def all_nodes_get_the_centre_with_several_leaders():
 def the_centre_follows_the_vectors_while_searches_go_on():
     server = Server(partitions=1)
     model = centred(c := server.client(), Embeddings())
-    before = logged_centres(server)
+    before = calls(c, "cluster|centre")
     model.move(20)
     model.change(c, 6000, names=6000)
     other, vectors = server.client(), [model.draw()]
     with working(lambda: nearest(other, vectors)):
-        wait_for("each index has a new centre", lambda: logged_centres(server) >= before + 3)
+        wait_for("each index has a new centre", lambda: calls(c, "cluster|centre") >= before + 3)
     model.check(c, 1)
 
 

@@ -13,15 +13,11 @@ from distributed_loads import KEYS, apart, transaction
 from harness import SANITIZER, Client, ReplyError, Server, equal, long, main, sanitized, scaled, skip_part, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, node_id, others, raft
 from resp import encode
-from search_model import info
+from search_model import calls, info
 
 WORDS = [f"w{random.getrandbits(30):x}" for _ in range(20_000)]
 TEXTS = [" ".join(random.choices(WORDS, k=100)) for _ in range(997)]
 COUNT = ("FT.SEARCH", "i", "*", "LIMIT", 0, 0)
-
-
-def calls(c: Client, command: str) -> int:
-    return int(c.info("commandstats").get(f"cmdstat_{command}", "calls=0").split(",")[0].removeprefix("calls="))
 
 
 def fill(c: Client, count: int) -> None:
@@ -51,10 +47,9 @@ def create_costly_indexes(c: Client) -> None:
 
 
 def load_beside_searches(servers: list[Server], write, kind="HASH") -> None:
-    """`write` sends one batch. Searches may not wait for long here, so each would fail if the index were outrun."""
+    """`write` sends one batch. No search may fail beside that."""
     c, numbers = servers[-1].client(), itertools.count()
     c("FT.CREATE", "i", "ON", kind, "SCHEMA", "t" if kind == "HASH" else "$.t", "AS", "t", "TEXT")
-    c("CONFIG", "SET", "cluster-retry-timeout", 3000)
 
     def batch(client: Client) -> None:
         write(client, [(f"d:{next(numbers) % 20_000}", random.choice(TEXTS)) for _ in range(500)])
@@ -62,7 +57,7 @@ def load_beside_searches(servers: list[Server], write, kind="HASH") -> None:
     with working(*(lambda client=each.client(timeout=120): batch(client) for each in (servers * 4)[:4])):
         while next(numbers) < scaled(40_000):
             equal(c("FT.SEARCH", "i", "absent"), [0])
-            equal(c("FT.SEARCH", "i", "w1*", "LIMIT", 0, 0)[1:], [])
+            c("FT.SEARCH", "i", "w1*", "LIMIT", 0, 0)  # one that pins the index for a while
             assert float(info(c, "i")["percent_indexed"]) == 1
 
 

@@ -293,6 +293,11 @@ class Embeddings:
             assert missed <= searches, (metric, missed)
 
 
+def calls(c: Client, command: str) -> int:
+    """How many have ended at this node."""
+    return int(c.info("commandstats").get(f"cmdstat_{command}", "calls=0").split(",")[0].removeprefix("calls="))
+
+
 def info(c: Client, index: str) -> dict:
     reply = c("FT.INFO", index)
     return dict(zip(reply[::2], reply[1::2], strict=True))

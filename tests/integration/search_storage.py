@@ -15,7 +15,7 @@ from harness import Client, ReplyError, Server, equal, long, main, sanitized, sc
 from nodes import cluster, lead_all, node, paused, voters
 from redis_servers import Redis, follow, import_data
 from resp import Parser, encode
-from search_model import Catalog, indexed, info, shop
+from search_model import Catalog, calls, indexed, info, shop
 from shapes import reshape, settled
 
 
@@ -254,17 +254,13 @@ def begin_endless_search(at: Server, leader: Client) -> Client:
     return slow
 
 
-def searches_ended(c: Client) -> int:
-    return int(c.info("commandstats").get("cmdstat_ft.search", "calls=0").split(",")[0].removeprefix("calls="))
-
-
 @test
 def a_search_ends_when_its_client_has_left():
     for partitions, is_killed in ((1, False), (4, True)):
         server, c = shop(partitions=partitions)
         slow = begin_endless_search(server, c)
         c("CLIENT", "KILL", "TYPE", "normal") if is_killed else slow.close()
-        wait_for("it has ended", lambda c=c: searches_ended(c) == 1)
+        wait_for("it has ended", lambda c=c: calls(c, "ft.search") == 1)
 
 
 @sanitized
@@ -281,15 +277,15 @@ def searches_end_when_the_node_of_their_clients_is_gone():
         c.pipeline([("HSET", f"k:{i}", "t", i) for i in range(20_000)])
         c("JSON.SET", "doc", "$", str([0] * 20_000))
         wait_for("the index answers", lambda follower=follower: follower.client().ask("FT.SEARCH", "i", "@t:{none}") == [0])
-        ended, uses = searches_ended(c), info(c, "i")["number_of_uses"]
+        ended, uses = calls(c, "ft.search"), info(c, "i")["number_of_uses"]
         clients = [follower.client() for _ in range(count)]
         for slow in clients:
             slow.send("FT.SEARCH", "i", "@t:{tea" + "|*x*" * 10_000 + "}", "TIMEOUT", 2**31 - 1)
         wait_for("they have begun", lambda c=c, uses=uses: info(c, "i")["number_of_uses"] >= uses + count)
         equal(c("JSON.GET", "doc", "$[?@ > 0]"), b"[]")
-        equal(searches_ended(c), ended)
+        equal(calls(c, "ft.search"), ended)
         follower.kill()
-        wait_for("they have ended", lambda c=c, ended=ended: searches_ended(c) == ended + count)
+        wait_for("they have ended", lambda c=c, ended=ended: calls(c, "ft.search") == ended + count)
 
 
 @long

@@ -21,9 +21,10 @@ constexpr double kBetterSpread = 0.75;
 // Relative to the product of the lengths: what rounding may do to a product of two vectors.
 constexpr double kProductRounding = 2e-6;
 
-// With the centre c, a vector x and a query q, let p be the product of x - c and q - c. Only that
-// is estimated. L2 is |x - c|^2 + |q - c|^2 - 2p, and the other distances are 1 - (x - c)c - qc -
-// p.
+// With the centre c, a vector x and a query q, only the product p of x - c and q - c is estimated:
+//
+//     L2           |x - c|^2 + |q - c|^2 - 2p
+//     IP, COSINE   1 - (x - c)c - qc - p
 struct SketchHead {
   float offset;     // what the vector by itself adds to each bound; NaN: it gets none
   float scale;      // from the product of the signs with a query's rotated vector to p / |q - c|

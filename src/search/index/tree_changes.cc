@@ -12,7 +12,7 @@
 namespace holdfast::search {
 namespace {
 
-// Of the gathered changes. More would gain little, and their first division takes 3 ms.
+// Of the gathered changes. Their first division goes through all of them in one step.
 constexpr size_t kMostGatheredBytes = size_t{12} << 20;
 constexpr size_t kChangesAtOnce = 128;
 
