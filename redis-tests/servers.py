@@ -1,7 +1,6 @@
-"""Child processes, ports, and the server that a unit runs against."""
+"""Child processes, and the server that a unit runs against."""
 
 import os
-import random
 import re
 import shlex
 import shutil
@@ -63,35 +62,6 @@ class Processes:
             children = list(self._children)
         for child in children:
             self.kill(child)
-
-
-class Ports:
-    """Hands out loopback ports, each once. Any thread.
-
-    They lie below the range that the kernel uses for outgoing connections.
-    """
-
-    def __init__(self):
-        self._lock = threading.Lock()
-        self._given = set()
-
-    def take(self) -> int:
-        with self._lock:
-            for _ in range(1000):
-                port = random.randrange(20000, 30000)
-                if port not in self._given and self._is_free(port):
-                    self._given.add(port)
-                    return port
-        raise ServerError("no free port between 20000 and 30000")
-
-    @staticmethod
-    def _is_free(port: int) -> bool:
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                return False
-        return True
 
 
 class Server:
@@ -164,25 +134,6 @@ def _load_cluster():
     module = module_from_spec(spec_from_loader("cluster", loader))
     loader.exec_module(module)
     return module
-
-
-class ClusterPorts:
-    """Hands out ports of nodes; their cluster ports are free, too. Any thread."""
-
-    def __init__(self):
-        self._lock = threading.Lock()
-        self._given = set()
-
-    def take(self, count: int) -> int:
-        """The first of so many in a row."""
-        with self._lock:
-            for _ in range(1000):
-                first = random.randrange(10_100, 19_900)
-                wanted = {port + i for i in range(count) for port in (first, first + 10_000)}
-                if not wanted & self._given and all(map(Ports._is_free, wanted)):
-                    self._given |= wanted
-                    return first
-        raise ServerError("no free ports for a cluster")
 
 
 class Cluster:

@@ -23,12 +23,10 @@ Holdfast has are left out then.
 import argparse
 import atexit
 import contextlib
-import fcntl
 import os
 import random
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -38,6 +36,7 @@ import traceback
 from pathlib import Path
 from typing import NoReturn
 
+import free_ports as ports
 import server_faults
 from resp import Client, Closed, ReplyError
 
@@ -128,40 +127,6 @@ def _short(value) -> str:
     return text if len(text) <= 600 else f"{text[:300]} … {text[-200:]} ({len(text)} characters)"
 
 
-class Ports:
-    """Loopback ports below those that the kernel gives to outgoing connections, each given once."""
-
-    def __init__(self):
-        self._given = set()
-        # Files of tests run side by side: a byte of this file is locked for each port, until the process ends.
-        self._locks = open(Path(tempfile.gettempdir()) / "holdfast-test-ports", "ab")
-
-    def take(self) -> int:
-        for _ in range(1000):
-            port = random.SystemRandom().randrange(20000, 32000)
-            if port not in self._given and self._lock(port) and self._is_free(port):
-                self._given.add(port)
-                return port
-        raise RuntimeError("no free port between 20000 and 32000")
-
-    def _lock(self, port: int) -> bool:
-        try:
-            fcntl.lockf(self._locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
-        except OSError:
-            return False
-        return True
-
-    @staticmethod
-    def _is_free(port: int) -> bool:
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                return False
-            return True
-
-
-ports = Ports()
 _servers: list["Server"] = []  # of the running test
 _directories: list[Path] = []
 

@@ -208,11 +208,12 @@ def searches_of_clients_that_may_have_left_get_little_time():
     assert not closed[0].has_reply()
     c("CLIENT", "KILL", "TYPE", "normal")
 
-    server.client().send(*slow_search(60_000))
-    half_closed = server.client()
+    endless, half_closed = server.client(), server.client()
+    endless.send(*slow_search(60_000))
     half_closed.send(*slow_search(scaled(100)))
     half_closed.socket.shutdown(socket.SHUT_WR)
     equal(half_closed.read(), [0])
+    c("CLIENT", "KILL", "TYPE", "normal")
 
 
 @sanitized

@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "integration"))
+import free_ports  # noqa: E402
 from network import CLUSTER_PORT_OFFSET  # noqa: E402
 from resp import Client, Closed, ReplyError  # noqa: E402
 
@@ -30,9 +31,8 @@ def set_option(node, name: str, value: str) -> None:
 
 
 class Members:
-    def __init__(self, cluster, directory: Path, guest, ports):
+    def __init__(self, cluster, directory: Path, guest):
         self.cluster = cluster
-        self.ports = ports
         self.guest = guest  # a further node, which joins now and then and never stays
         self.directory = directory
         self.leaving: list = []  # nodes, the ids that they had, and whether it is certain
@@ -214,8 +214,8 @@ class Members:
             node.send_signal(signal.SIGTERM)
         for node in nodes:
             node.wait_end(STOP_DEADLINE_S)
-            new = self.ports.take() + CLUSTER_PORT_OFFSET
-            self.ports.give_back(self._cluster_ports[node.number])
+            new = free_ports.take()
+            free_ports.give_back(self._cluster_ports[node.number])
             self._cluster_ports[node.number] = new
             set_option(node, "--cluster-port", str(new))
         addresses = " ".join(f"{node.host}:{self._cluster_ports[node.number]}" for node in self.cluster.nodes)

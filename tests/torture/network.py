@@ -25,6 +25,8 @@ import threading
 import time
 from pathlib import Path
 
+import free_ports
+
 CLUSTER_PORT_OFFSET = 10_000
 
 
@@ -86,7 +88,7 @@ class Proxies(Direct):
     kind = "proxy"
     can_cut = True
 
-    def __init__(self, count: int, shim: str, ports):
+    def __init__(self, count: int, shim: str):
         super().__init__(count)
         self.shim = shim
         self.delay_s = 0.0
@@ -99,7 +101,7 @@ class Proxies(Direct):
         self._cluster_ports: dict[int, int] = {}
         self._directory = tempfile.TemporaryDirectory(prefix="holdfast-links-")
         for link in self.links():
-            self._ports[link] = ports.take()
+            self._ports[link] = free_ports.take()
             listener = socket.create_server(("127.0.0.1", self._ports[link]))
             listener.setblocking(False)
             self._listeners[link] = listener

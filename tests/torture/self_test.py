@@ -110,9 +110,8 @@ class LinkTest:
 
     def setUp(self):
         self.network = self.make_network()
-        ports = run.Ports()
         hosts = self.network.hosts or [f"127.0.0.{i}" for i in (1, 1, 1)]
-        self.nodes = [FakeNode(i + 1, hosts[i], ports.take()) for i in range(3)]
+        self.nodes = [FakeNode(i + 1, hosts[i], run.free_ports.take_for_nodes()) for i in range(3)]
         self.network.prepare(self.nodes)
         for node in self.nodes:
             node.start()
@@ -155,7 +154,7 @@ class LinkTest:
     def test_a_node_that_has_moved_is_cut_off_as_before(self):
         moved = self.nodes[1]
         moved.stop()
-        moved.cluster_port = run.Ports().take() + networks.CLUSTER_PORT_OFFSET
+        moved.cluster_port = run.free_ports.take()
         moved.command[-1] = str(moved.cluster_port)
         self.network.move(2, moved.cluster_port)
         moved.start()
@@ -169,7 +168,7 @@ class LinkTest:
 
 class ProxyTest(LinkTest, unittest.TestCase):
     def make_network(self):
-        return networks.Proxies(3, SHIM, run.Ports())
+        return networks.Proxies(3, SHIM)
 
     def test_reset_closes_connections(self):
         self.assertTrue(self.answers(1, 2, 5))
@@ -531,10 +530,9 @@ class MembersTest(unittest.TestCase):
         self.directory = tempfile.TemporaryDirectory()
         self.addCleanup(self.directory.cleanup)
         path = Path(self.directory.name)
-        ports = run.Ports()
-        self.cluster = run.Cluster.create(path, 3, ports.take(3), BINARY, [])
-        self.guest = self.cluster.make_node(4, "127.0.0.1", ports.take())
-        self.members = run.Members(self.cluster, path, self.guest, ports)
+        self.cluster = run.Cluster.create(path, 3, run.free_ports.take_for_nodes(3), BINARY, [])
+        self.guest = self.cluster.make_node(4, "127.0.0.1", run.free_ports.take_for_nodes())
+        self.members = run.Members(self.cluster, path, self.guest)
         self.addCleanup(lambda: [node.kill() for node in [*self.cluster.nodes, self.guest]])
         self.cluster.start()
         self.settle()
@@ -642,7 +640,7 @@ class ClusterTest(unittest.TestCase):
     def setUp(self):
         self.directory = tempfile.TemporaryDirectory()
         self.addCleanup(self.directory.cleanup)
-        self.port = str(run.Ports().take())
+        self.port = str(run.free_ports.take_for_nodes())
         self.addCleanup(self.cluster, "stop")
 
     def cluster(self, *words: str) -> subprocess.CompletedProcess:
