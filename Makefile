@@ -453,7 +453,7 @@ bench-cluster: build $(O)/load
 
 # --- Running and installing --------------------------------------------------------------------
 
-.PHONY: run cluster install deb client-packages conf manifest clean help print-flags
+.PHONY: run cluster install deb client-packages docs conf manifest clean help print-flags
 # A make of its own builds, because only then the libraries are there to be found.
 run:
 	@deps/install.sh run
@@ -497,10 +497,13 @@ deb:
 client-packages:
 	utils/clients/build-packages $(BUILD)/client-packages
 
-# Writes the shipped configuration file anew from the table of options.
-conf: build
-	env -i $(BIN) --print-config > conf/holdfast.yaml.new
-	mv conf/holdfast.yaml.new conf/holdfast.yaml
+# Writes the shipped configuration file and the reference anew from the tables of options and commands.
+docs conf: build
+	env -i $(BIN) --print-config > $(O)/holdfast.yaml
+	$(BIN) --print-manual options.md > $(O)/options.md
+	$(BIN) --print-manual commands.md > $(O)/commands.md
+	mv $(O)/holdfast.yaml conf
+	mv $(O)/options.md $(O)/commands.md docs/reference
 
 # Writes conf/kubernetes.yaml anew from the chart; needs helm.
 manifest:
@@ -547,6 +550,6 @@ help:
 	@echo 'make install      PREFIX=/usr/local SYSCONFDIR=/etc/holdfast DESTDIR='
 	@echo 'make deb          Debian packages of the tuned server and of its tools, in build/deb; or TUNED=no'
 	@echo 'make client-packages  the libraries for Python, Node.js, Go and Java, in build/client-packages'
-	@echo 'make conf         write conf/holdfast.yaml from the table of options'
+	@echo 'make docs         write conf/holdfast.yaml and docs/reference from the tables of options and commands'
 	@echo 'make manifest     write conf/kubernetes.yaml from the Helm chart'
 	@echo 'make clean        remove build/'

@@ -23,14 +23,16 @@ bind: 127.0.0.1
 # The path of a Unix socket for clients on this machine; empty: none.
 unixsocket: ""
 
-# Its mode in octal, such as 770: clients need the right to write to it. 0: as the umask says.
+# The mode of unixsocket in octal, such as 770: clients need the right to write to it. 0: as the
+# umask says.
 unixsocketperm: 0
 
 # The password that clients must give by AUTH or HELLO; empty: none. (CONFIG SET)
 requirepass: ""
 
-# More are refused with an error. Lowered to what the limit of open files (ulimit -n) has room for:
-# four fifths of it, less some hundred. (connections; 1 to 1000000; CONFIG SET)
+# How many clients may be connected; more are refused with an error. It is lowered to what the limit
+# of open files (ulimit -n) has room for: four fifths of it, less some hundred. (connections; 1 to
+# 1000000; CONFIG SET)
 maxclients: 10000
 
 # A client that sent nothing for so long is disconnected; 0: never. (seconds; CONFIG SET)
@@ -40,8 +42,8 @@ timeout: 0
 # SET)
 tcp-keepalive: 300
 
-# How many may wait to be accepted; the kernel's net.core.somaxconn limits it too. (connections; 1
-# to 65535)
+# How many connections may wait to be accepted; the kernel's net.core.somaxconn limits it too.
+# (connections; 1 to 65535)
 tcp-backlog: 511
 
 # --- HTTP ---
@@ -49,22 +51,23 @@ tcp-backlog: 511
 # The TCP port for Redis commands by HTTP, metrics and health checks; 0: none. (0 to 65535)
 http-port: 0
 
-# The addresses that it listens on, separated by blanks or commas; * is every IPv4 address. Whoever
-# reaches it sees metrics and health without a password, but neither keys nor values.
+# The addresses that http-port listens on, separated by blanks or commas; * is every IPv4 address. A
+# client that reaches it sees metrics and health without a password, but neither keys nor values.
 http-bind: 127.0.0.1
 
-# Whether it speaks HTTPS, with the certificates and rules of tls-port.
+# Whether http-port speaks HTTPS, with the certificates and rules of tls-port.
 http-tls: no
 
-# The names, separated by blanks, under which browsers may use it; addresses and localhost they may
-# in any case. Other programs may use any name.
+# The names, separated by blanks, under which browsers may use http-port; addresses and localhost
+# are always allowed. Other programs may use any name.
 http-hosts: ""
 
-# The largest body of a request, else it is answered with status 413, and of an answer. (1kb to 1gb)
+# The largest body of an HTTP request or answer. A larger request is answered with status 413. (1kb
+# to 1gb)
 http-max-body: 100mb
 
-# A request that takes longer to arrive is answered with status 408, and a command that takes longer
-# with 504. (seconds; 1 to 3600)
+# An HTTP request that takes longer to arrive is answered with status 408, and a command that takes
+# longer with 504. (seconds; 1 to 3600)
 http-timeout: 60
 
 # --- etcd ---
@@ -73,10 +76,10 @@ http-timeout: 60
 # 65535)
 etcd-port: 0
 
-# Whether it speaks TLS, with the certificates and rules of tls-port.
+# Whether etcd-port speaks TLS, with the certificates and rules of tls-port.
 etcd-tls: no
 
-# The URL at which the list of members sends clients to this node, such as
+# The URL at which etcd's list of members sends clients to this node, such as
 # https://node-1.example:2379. Empty: its address for clients, with etcd-port.
 etcd-announce: ""
 
@@ -84,8 +87,8 @@ etcd-announce: ""
 # an etcd of its own, whose keys begin with {keyspace}: for Redis clients. Give all nodes the same.
 etcd-keyspaces: ""
 
-# The most compares, and the most operations of one list, in a transaction. (1 to 100000; CONFIG
-# SET)
+# The most compares, and the most operations of one list, in a transaction at etcd-port. (1 to
+# 100000; CONFIG SET)
 etcd-max-txn-ops: 128
 
 # --- Encryption ---
@@ -94,21 +97,22 @@ etcd-max-txn-ops: 128
 tls-port: 0
 
 # The file with the node's certificate (PEM), followed by those between it and the CA's. Setting it
-# or any other of these options, to the same value as well, and SIGHUP have all files read anew, and
-# so does tls-auto-reload-interval; connections that are open stay as they are. (CONFIG SET)
+# or any other option of TLS, to the same value as well, and SIGHUP have all files read anew, and so
+# does tls-auto-reload-interval; connections that are open stay as they are. (CONFIG SET)
 tls-cert-file: ""
 
-# The file with its private key. (CONFIG SET)
+# The file with the private key of tls-cert-file. (CONFIG SET)
 tls-key-file: ""
 
-# The password of that file, when it is encrypted. (CONFIG SET)
+# The password of tls-key-file, when it is encrypted. (CONFIG SET)
 tls-key-file-pass: ""
 
 # The file with the certificates of the CAs, one of which has to have signed those of clients and of
 # the other nodes. (CONFIG SET)
 tls-ca-cert-file: ""
 
-# Or a directory of them, with names that `openssl rehash` gives. (CONFIG SET)
+# A directory with the certificates of the CAs, as an alternative to tls-ca-cert-file, with names
+# that `openssl rehash` gives. (CONFIG SET)
 tls-ca-cert-dir: ""
 
 # Whether clients must show a certificate of the CA: yes, no, or optional: they may have none.
@@ -126,10 +130,10 @@ tls-cluster: no
 # The certificate to show to nodes that this one dials; empty: tls-cert-file. (CONFIG SET)
 tls-client-cert-file: ""
 
-# Its private key. (CONFIG SET)
+# The file with the private key of tls-client-cert-file. (CONFIG SET)
 tls-client-key-file: ""
 
-# The password of that file, when it is encrypted. (CONFIG SET)
+# The password of tls-client-key-file, when it is encrypted. (CONFIG SET)
 tls-client-key-file-pass: ""
 
 # Which of TLSv1.2 and TLSv1.3 are spoken, separated by blanks; empty: both. (CONFIG SET)
@@ -138,7 +142,8 @@ tls-protocols: ""
 # The ciphers of TLS 1.2, as `openssl ciphers` names them; empty: OpenSSL's choice. (CONFIG SET)
 tls-ciphers: ""
 
-# The same of TLS 1.3. (CONFIG SET)
+# The cipher suites of TLS 1.3, as `openssl ciphers` names them; empty: OpenSSL's choice. (CONFIG
+# SET)
 tls-ciphersuites: ""
 
 # Whether this node's order of ciphers counts, not the client's. (CONFIG SET)
@@ -151,10 +156,10 @@ tls-dh-params-file: ""
 # (CONFIG SET)
 tls-session-caching: yes
 
-# How many are kept, of TLS 1.2; 0: no limit. (sessions; CONFIG SET)
+# How many sessions of TLS 1.2 are kept for clients to resume; 0: no limit. (sessions; CONFIG SET)
 tls-session-cache-size: 20480
 
-# For how long they may be resumed. (seconds; CONFIG SET)
+# For how long a TLS session may be resumed. (seconds; CONFIG SET)
 tls-session-cache-timeout: 300
 
 # How often the server looks whether the files of certificates and keys have changed, and then reads
@@ -176,8 +181,8 @@ users: ""
 # rules of its own. Other users have the rights that they are given.
 disabled-commands: ""
 
-# A file of such lines instead, which ACL LOAD reads and ACL SAVE writes. At the start it counts
-# like users.
+# A file of users, one a line as ACL LIST shows them, which ACL LOAD reads and ACL SAVE writes. At
+# the start it counts like the option users.
 aclfile: ""
 
 # The channels of a new user: allchannels or resetchannels (none). (CONFIG SET, for the whole
@@ -265,14 +270,16 @@ backup-dir: ""
 # the oldest backup that you keep.
 log-archive-dir: ""
 
-# The time after which a change is on its way there at the latest. (seconds; 1 to 86400)
+# The time after which a change is on its way to log-archive-dir at the latest. (seconds; 1 to
+# 86400)
 log-archive-interval: 60
 
 # How often the stored data is read to find damage, and a cluster compares its copies. 0: never.
 # (seconds; CONFIG SET)
 scrub-interval: 86400
 
-# How much each of these two reads in a second, at most. (bytes; 1mb to 64gb; CONFIG SET)
+# How much the search for damage reads in a second, at most. The comparison of copies reads as much
+# again. (bytes; 1mb to 64gb; CONFIG SET)
 scrub-rate: 8mb
 
 # How long SIGTERM and SHUTDOWN wait for clients to take their last replies. (seconds; CONFIG SET)
@@ -429,17 +436,20 @@ reads: quorum
 # whole cluster)
 masterauth: ""
 
-# The user to log in as there; empty: its default user. (CONFIG SET, for the whole cluster)
+# The user to log in as at the Redis that REPLICAOF names; empty: its default user. (CONFIG SET, for
+# the whole cluster)
 masteruser: ""
 
-# Whether that Redis is reached by TLS. It has to show a certificate of the CA. (CONFIG SET)
+# Whether the Redis that REPLICAOF names is reached by TLS. It has to show a certificate of the CA.
+# (CONFIG SET)
 tls-replication: no
 
 # A Redis that follows this server, and lost its connection, goes on where it was when it has missed
 # no more than that. Otherwise it gets all data again. (bytes; CONFIG SET)
 repl-backlog-size: 1mb
 
-# How often it hears from this server when nothing is written. (s; CONFIG SET)
+# How often a Redis that follows this server hears from it when nothing is written. (seconds; CONFIG
+# SET)
 repl-ping-replica-period: 10
 
 # --- Memory ---
@@ -459,7 +469,7 @@ maxmemory-policy: noeviction
 # with a warning, until FLUSHDB MEMORY.
 memory-databases: ""
 
-# What maxmemory-policy is for the others, for databases in memory only. Their keys are evicted
+# The policy of eviction for databases in memory only; see maxmemory-policy. Their keys are evicted
 # first. same: as maxmemory-policy. (CONFIG SET, for the whole cluster)
 memory-databases-policy: same
 
@@ -467,7 +477,8 @@ memory-databases-policy: same
 # but evicted by cache-policy, and before any key of the others. (CONFIG SET, for the whole cluster)
 cache-databases: ""
 
-# What maxmemory-policy is for the others, for cache-databases. (CONFIG SET, for the whole cluster)
+# The policy of eviction for cache-databases; see maxmemory-policy. (CONFIG SET, for the whole
+# cluster)
 cache-policy: allkeys-lru
 
 # How many keys are compared to choose one to delete. (keys; 1 to 1000; CONFIG SET, for the whole
@@ -490,34 +501,37 @@ once-max-memory: 64mb
 # times this, plus 1. (CONFIG SET, for the whole cluster)
 lfu-log-factor: 10
 
-# And the counter loses one each time that this has passed; 0: never. (minutes; CONFIG SET, for the
-# whole cluster)
+# With an lfu policy the counter of a key's uses loses one each time that this has passed; 0: never.
+# (minutes; CONFIG SET, for the whole cluster)
 lfu-decay-time: 1
 
 # A hash of more fields becomes a hash table: more memory, and as quick at any size. (fields; CONFIG
 # SET, for the whole cluster)
 hash-max-listpack-entries: 512
 
-# So does one with a longer field or value. (bytes; CONFIG SET, for the whole cluster)
+# A hash with a longer field or value becomes a hash table. (bytes; CONFIG SET, for the whole
+# cluster)
 hash-max-listpack-value: 64
 
 # A set of more integers becomes a hash table, as does one of other members. (members; CONFIG SET,
 # for the whole cluster)
 set-max-intset-entries: 512
 
-# OBJECT ENCODING calls a set of other members listpack until it has had more, as Redis does. Here
-# such a set is a hash table all the same, which takes no more. (members; CONFIG SET, for the whole
-# cluster)
+# OBJECT ENCODING calls a set whose members aren't all integers listpack until it has had more of
+# them, as Redis does. Here such a set is a hash table all the same, which takes no more. (members;
+# CONFIG SET, for the whole cluster)
 set-max-listpack-entries: 128
 
-# And until it has had a longer member. (bytes; CONFIG SET, for the whole cluster)
+# OBJECT ENCODING calls a set listpack only until it has had a longer member; see
+# set-max-listpack-entries. (bytes; CONFIG SET, for the whole cluster)
 set-max-listpack-value: 64
 
 # A sorted set of more members becomes a table and a tree. (members; CONFIG SET, for the whole
 # cluster)
 zset-max-listpack-entries: 128
 
-# So does one with a longer member. (bytes; CONFIG SET, for the whole cluster)
+# A sorted set with a longer member becomes a table and a tree. (bytes; CONFIG SET, for the whole
+# cluster)
 zset-max-listpack-value: 64
 
 # A HyperLogLog whose runs of registers take more is kept as plain registers, 12 KB. (bytes; CONFIG
@@ -528,8 +542,8 @@ hll-sparse-max-bytes: 3000
 # SET, for the whole cluster)
 stream-node-max-bytes: 4kb
 
-# And of at most so many entries. MAXLEN ~ and MINID ~ take whole nodes away. 0: no limit. (entries;
-# CONFIG SET, for the whole cluster)
+# A node of a stream has at most so many entries. MAXLEN ~ and MINID ~ take whole nodes away. 0: no
+# limit. (entries; CONFIG SET, for the whole cluster)
 stream-node-max-entries: 100
 
 # When the buffers of all clients take more, the largest clients are disconnected; 0: no limit.
@@ -563,8 +577,8 @@ client-query-buffer-limit: 1gb
 
 # For each class (normal, slave, pubsub): a client with more bytes of replies waiting than the first
 # number is disconnected, also one above the second for the given seconds. 0: no own limit; every
-# buffer ends at 1gb nevertheless. Who has 16mb unread is served on when it reads. (class, bytes,
-# bytes, seconds; CONFIG SET, for the whole cluster)
+# buffer ends at 1gb nevertheless. A client with 16mb unread is served again when it reads. (class,
+# bytes, bytes, seconds; CONFIG SET, for the whole cluster)
 client-output-buffer-limit: normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60
 
 # --- Scripts ---
@@ -596,7 +610,7 @@ default-dialect: 1
 # The least important messages to log: debug, verbose, notice, warning or nothing. (CONFIG SET)
 log-level: notice
 
-# The form of its lines: legacy, which is plain text, logfmt or json. (CONFIG SET)
+# The form of the log's lines: legacy, which is plain text, logfmt or json. (CONFIG SET)
 log-format: legacy
 
 # The file to log to, appended; empty: standard output.
@@ -609,7 +623,7 @@ pidfile: ""
 # SET)
 slowlog-log-slower-than: 10000
 
-# How many of them are kept. (commands; 0 to 1000000; CONFIG SET)
+# How many commands are kept for SLOWLOG GET. (commands; 0 to 1000000; CONFIG SET)
 slowlog-max-len: 128
 
 # Events that take so long are kept for LATENCY LATEST and HISTORY; 0: none. (milliseconds; CONFIG

@@ -1,5 +1,5 @@
-// The table of options. The order is the order of conf/holdfast.yaml; `make conf` writes that file
-// anew after a change here.
+// The table of options. The order is the order of conf/holdfast.yaml; `make docs` writes that file
+// and the reference anew after a change here. A meaning is also read alone, as by `--help NAME`.
 #include <string>
 #include <string_view>
 
@@ -68,16 +68,17 @@ constexpr Option kOptions[] = {
      .field = &Config::unixsocket},
     {.section = kNetwork, .name = "unixsocketperm", .type = OptionType::kSpecial,
      .default_value = "0",
-     .meaning = "Its mode in octal, such as 770: clients need the right to write to it. 0: as the "
-                "umask says.",
+     .meaning = "The mode of unixsocket in octal, such as 770: clients need the right to write to "
+                "it. 0: as the umask says.",
      .field = SpecialField{SetUnixsocketperm, GetUnixsocketperm}},
     {.section = kNetwork, .name = "requirepass", .type = OptionType::kString, .default_value = "",
      .meaning = "The password that clients must give by AUTH or HELLO; empty: none.",
      .flags = kRuntime | kSecret, .field = &Config::requirepass},
     {.section = kNetwork, .name = "maxclients", .type = OptionType::kInteger,
      .default_value = "10000", .unit = "connections",
-     .meaning = "More are refused with an error. Lowered to what the limit of open files (ulimit -n) "
-                "has room for: four fifths of it, less some hundred.",
+     .meaning = "How many clients may be connected; more are refused with an error. It is lowered "
+                "to what the limit of open files (ulimit -n) has room for: four fifths of it, "
+                "less some hundred.",
      .flags = kRuntime, .min = 1, .max = 1000000, .field = &Config::maxclients},
     {.section = kNetwork, .name = "timeout", .type = OptionType::kInteger, .default_value = "0",
      .unit = "seconds",
@@ -89,7 +90,8 @@ constexpr Option kOptions[] = {
      .flags = kRuntime, .max = kIntMax, .field = &Config::tcp_keepalive_s},
     {.section = kNetwork, .name = "tcp-backlog", .type = OptionType::kInteger,
      .default_value = "511", .unit = "connections",
-     .meaning = "How many may wait to be accepted; the kernel's net.core.somaxconn limits it too.",
+     .meaning = "How many connections may wait to be accepted; the kernel's net.core.somaxconn "
+                "limits it too.",
      .min = 1, .max = 65535, .field = &Config::tcp_backlog},
 
     {.section = kHttp, .name = "http-port", .type = OptionType::kInteger, .default_value = "0",
@@ -97,26 +99,26 @@ constexpr Option kOptions[] = {
      .max = 65535, .field = &Config::http_port},
     {.section = kHttp, .name = "http-bind", .type = OptionType::kSpecial,
      .default_value = "127.0.0.1",
-     .meaning = "The addresses that it listens on, separated by blanks or commas; * is every IPv4 "
-                "address. Whoever reaches it sees metrics and health without a password, but neither "
-                "keys nor values.",
+     .meaning = "The addresses that http-port listens on, separated by blanks or commas; * is "
+                "every IPv4 address. A client that reaches it sees metrics and health without a "
+                "password, but neither keys nor values.",
      .flags = kList, .field = SpecialField{SetHttpBind, GetHttpBind}},
     {.section = kHttp, .name = "http-tls", .type = OptionType::kBool, .default_value = "no",
-     .meaning = "Whether it speaks HTTPS, with the certificates and rules of tls-port.",
+     .meaning = "Whether http-port speaks HTTPS, with the certificates and rules of tls-port.",
      .field = &Config::http_tls},
     {.section = kHttp, .name = "http-hosts", .type = OptionType::kString, .default_value = "",
-     .meaning = "The names, separated by blanks, under which browsers may use it; addresses and "
-                "localhost they may in any case. Other programs may use any name.",
+     .meaning = "The names, separated by blanks, under which browsers may use http-port; "
+                "addresses and localhost are always allowed. Other programs may use any name.",
      .flags = kList, .field = &Config::http_hosts},
     {.section = kHttp, .name = "http-max-body", .type = OptionType::kMemory,
      .default_value = "100mb",
-     .meaning = "The largest body of a request, else it is answered with status 413, and of an "
-                "answer.",
+     .meaning = "The largest body of an HTTP request or answer. A larger request is answered with "
+                "status 413.",
      .min = 1024, .max = 1024 * kMiB, .field = &Config::http_max_body_bytes},
     {.section = kHttp, .name = "http-timeout", .type = OptionType::kInteger,
      .default_value = "60", .unit = "seconds",
-     .meaning = "A request that takes longer to arrive is answered with status 408, and a command "
-                "that takes longer with 504.",
+     .meaning = "An HTTP request that takes longer to arrive is answered with status 408, and a "
+                "command that takes longer with 504.",
      .min = 1, .max = 3600, .field = &Config::http_timeout_s},
 
     {.section = kEtcd, .name = "etcd-port", .type = OptionType::kInteger, .default_value = "0",
@@ -124,10 +126,10 @@ constexpr Option kOptions[] = {
                 "0: none.",
      .max = 65535, .field = &Config::etcd_port},
     {.section = kEtcd, .name = "etcd-tls", .type = OptionType::kBool, .default_value = "no",
-     .meaning = "Whether it speaks TLS, with the certificates and rules of tls-port.",
+     .meaning = "Whether etcd-port speaks TLS, with the certificates and rules of tls-port.",
      .field = &Config::etcd_tls},
     {.section = kEtcd, .name = "etcd-announce", .type = OptionType::kSpecial, .default_value = "",
-     .meaning = "The URL at which the list of members sends clients to this node, such as "
+     .meaning = "The URL at which etcd's list of members sends clients to this node, such as "
                 "https://node-1.example:2379. Empty: its address for clients, with etcd-port.",
      .field = SpecialField{SetEtcdAnnounce, GetEtcdAnnounce}},
     {.section = kEtcd, .name = "etcd-keyspaces", .type = OptionType::kSpecial, .default_value = "",
@@ -137,7 +139,8 @@ constexpr Option kOptions[] = {
      .flags = kList, .field = SpecialField{SetEtcdKeyspaces, GetEtcdKeyspaces}},
     {.section = kEtcd, .name = "etcd-max-txn-ops", .type = OptionType::kInteger,
      .default_value = "128",
-     .meaning = "The most compares, and the most operations of one list, in a transaction.",
+     .meaning = "The most compares, and the most operations of one list, in a transaction at "
+                "etcd-port.",
      .flags = kRuntime, .min = 1, .max = 100'000, .field = &Config::etcd_max_txn_ops},
 
     {.section = kEncryption, .name = "tls-port", .type = OptionType::kInteger,
@@ -147,17 +150,17 @@ constexpr Option kOptions[] = {
     {.section = kEncryption, .name = "tls-cert-file", .type = OptionType::kString,
      .default_value = "",
      .meaning = "The file with the node's certificate (PEM), followed by those between it and the "
-                "CA's. Setting it or any other of these options, to the same value as well, and "
-                "SIGHUP have all files read anew, and so does tls-auto-reload-interval; connections "
-                "that are open stay as they are.",
+                "CA's. Setting it or any other option of TLS, to the same value as well, and "
+                "SIGHUP have all files read anew, and so does tls-auto-reload-interval; "
+                "connections that are open stay as they are.",
      .flags = kRuntime | kTls, .field = &Config::tls_cert_file},
     {.section = kEncryption, .name = "tls-key-file", .type = OptionType::kString,
      .default_value = "",
-     .meaning = "The file with its private key.",
+     .meaning = "The file with the private key of tls-cert-file.",
      .flags = kRuntime | kTls, .field = &Config::tls_key_file},
     {.section = kEncryption, .name = "tls-key-file-pass", .type = OptionType::kString,
      .default_value = "",
-     .meaning = "The password of that file, when it is encrypted.",
+     .meaning = "The password of tls-key-file, when it is encrypted.",
      .flags = kRuntime | kTls | kSecret, .field = &Config::tls_key_file_pass},
     {.section = kEncryption, .name = "tls-ca-cert-file", .type = OptionType::kString,
      .default_value = "",
@@ -166,7 +169,8 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kTls, .field = &Config::tls_ca_cert_file},
     {.section = kEncryption, .name = "tls-ca-cert-dir", .type = OptionType::kString,
      .default_value = "",
-     .meaning = "Or a directory of them, with names that `openssl rehash` gives.",
+     .meaning = "A directory with the certificates of the CAs, as an alternative to "
+                "tls-ca-cert-file, with names that `openssl rehash` gives.",
      .flags = kRuntime | kTls, .field = &Config::tls_ca_cert_dir},
     {.section = kEncryption, .name = "tls-auth-clients", .type = OptionType::kEnum,
      .default_value = "yes",
@@ -190,11 +194,11 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kTls, .field = &Config::tls_client_cert_file},
     {.section = kEncryption, .name = "tls-client-key-file", .type = OptionType::kString,
      .default_value = "",
-     .meaning = "Its private key.",
+     .meaning = "The file with the private key of tls-client-cert-file.",
      .flags = kRuntime | kTls, .field = &Config::tls_client_key_file},
     {.section = kEncryption, .name = "tls-client-key-file-pass", .type = OptionType::kString,
      .default_value = "",
-     .meaning = "The password of that file, when it is encrypted.",
+     .meaning = "The password of tls-client-key-file, when it is encrypted.",
      .flags = kRuntime | kTls | kSecret, .field = &Config::tls_client_key_file_pass},
     {.section = kEncryption, .name = "tls-protocols", .type = OptionType::kString,
      .default_value = "",
@@ -206,7 +210,8 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kTls, .field = &Config::tls_ciphers},
     {.section = kEncryption, .name = "tls-ciphersuites", .type = OptionType::kString,
      .default_value = "",
-     .meaning = "The same of TLS 1.3.",
+     .meaning = "The cipher suites of TLS 1.3, as `openssl ciphers` names them; empty: OpenSSL's "
+                "choice.",
      .flags = kRuntime | kTls, .field = &Config::tls_ciphersuites},
     {.section = kEncryption, .name = "tls-prefer-server-ciphers", .type = OptionType::kBool,
      .default_value = "no",
@@ -223,11 +228,11 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kTls, .field = &Config::tls_session_caching},
     {.section = kEncryption, .name = "tls-session-cache-size", .type = OptionType::kInteger,
      .default_value = "20480", .unit = "sessions",
-     .meaning = "How many are kept, of TLS 1.2; 0: no limit.",
+     .meaning = "How many sessions of TLS 1.2 are kept for clients to resume; 0: no limit.",
      .flags = kRuntime | kTls, .max = kIntMax, .field = &Config::tls_session_cache_size},
     {.section = kEncryption, .name = "tls-session-cache-timeout", .type = OptionType::kInteger,
      .default_value = "300", .unit = "seconds",
-     .meaning = "For how long they may be resumed.",
+     .meaning = "For how long a TLS session may be resumed.",
      .flags = kRuntime | kTls, .max = kIntMax, .field = &Config::tls_session_cache_timeout_s},
     {.section = kEncryption, .name = "tls-auto-reload-interval", .type = OptionType::kInteger,
      .default_value = "2", .unit = "seconds",
@@ -251,8 +256,8 @@ constexpr Option kOptions[] = {
                 "as it has no rules of its own. Other users have the rights that they are given.",
      .flags = kList, .field = SpecialField{SetDisabledCommands, GetDisabledCommands}},
     {.section = kAccess, .name = "aclfile", .type = OptionType::kString, .default_value = "",
-     .meaning = "A file of such lines instead, which ACL LOAD reads and ACL SAVE writes. At the "
-                "start it counts like users.",
+     .meaning = "A file of users, one a line as ACL LIST shows them, which ACL LOAD reads and ACL "
+                "SAVE writes. At the start it counts like the option users.",
      .field = &Config::aclfile},
     {.section = kAccess, .name = "acl-pubsub-default", .type = OptionType::kSpecial,
      .default_value = "resetchannels",
@@ -350,7 +355,7 @@ constexpr Option kOptions[] = {
      .field = &Config::log_archive_dir},
     {.section = kData, .name = "log-archive-interval", .type = OptionType::kInteger,
      .default_value = "60", .unit = "seconds",
-     .meaning = "The time after which a change is on its way there at the latest.",
+     .meaning = "The time after which a change is on its way to log-archive-dir at the latest.",
      .min = 1, .max = 86400, .field = &Config::log_archive_interval_s},
     {.section = kData, .name = "scrub-interval", .type = OptionType::kInteger,
      .default_value = "86400", .unit = "seconds",
@@ -359,7 +364,8 @@ constexpr Option kOptions[] = {
      .flags = kRuntime, .max = kIntMax, .field = &Config::scrub_interval_s},
     {.section = kData, .name = "scrub-rate", .type = OptionType::kMemory,
      .default_value = "8mb", .unit = "bytes",
-     .meaning = "How much each of these two reads in a second, at most.",
+     .meaning = "How much the search for damage reads in a second, at most. The comparison of "
+                "copies reads as much again.",
      .flags = kRuntime, .min = kMiB, .max = 65536 * kMiB, .field = &Config::scrub_rate},
     {.section = kData, .name = "shutdown-timeout", .type = OptionType::kInteger,
      .default_value = "10", .unit = "seconds",
@@ -543,11 +549,13 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kSecret | kShared, .field = &Config::masterauth},
     {.section = kMoving, .name = "masteruser", .alias = "primaryuser",
      .type = OptionType::kString, .default_value = "",
-     .meaning = "The user to log in as there; empty: its default user.",
+     .meaning = "The user to log in as at the Redis that REPLICAOF names; empty: its default "
+                "user.",
      .flags = kRuntime | kShared, .field = &Config::masteruser},
     {.section = kMoving, .name = "tls-replication", .type = OptionType::kBool,
      .default_value = "no",
-     .meaning = "Whether that Redis is reached by TLS. It has to show a certificate of the CA.",
+     .meaning = "Whether the Redis that REPLICAOF names is reached by TLS. It has to show a "
+                "certificate of the CA.",
      .flags = kRuntime | kTls, .field = &Config::tls_replication},
     {.section = kMoving, .name = "repl-backlog-size", .type = OptionType::kMemory,
      .default_value = "1mb", .unit = "bytes",
@@ -555,8 +563,9 @@ constexpr Option kOptions[] = {
                 "has missed no more than that. Otherwise it gets all data again.",
      .flags = kRuntime, .min = 1, .field = &Config::repl_backlog_bytes},
     {.section = kMoving, .name = "repl-ping-replica-period", .alias = "repl-ping-slave-period",
-     .type = OptionType::kInteger, .default_value = "10", .unit = "s",
-     .meaning = "How often it hears from this server when nothing is written.",
+     .type = OptionType::kInteger, .default_value = "10", .unit = "seconds",
+     .meaning = "How often a Redis that follows this server hears from it when nothing is "
+                "written.",
      .flags = kRuntime, .min = 1, .max = INT32_MAX, .field = &Config::repl_ping_replica_period},
 
     {.section = kMemory, .name = "maxmemory", .type = OptionType::kMemory, .default_value = "0",
@@ -580,8 +589,8 @@ constexpr Option kOptions[] = {
      .flags = kList, .field = SpecialField{SetMemoryDatabases, GetMemoryDatabases}},
     {.section = kMemory, .name = "memory-databases-policy", .type = OptionType::kEnum,
      .default_value = "same",
-     .meaning = "What maxmemory-policy is for the others, for databases in memory only. Their keys "
-                "are evicted first. same: as maxmemory-policy.",
+     .meaning = "The policy of eviction for databases in memory only; see maxmemory-policy. Their "
+                "keys are evicted first. same: as maxmemory-policy.",
      .flags = kRuntime | kShared, .choices = kMemoryPolicies, .field = &Config::memory_databases_policy},
     {.section = kMemory, .name = "cache-databases", .type = OptionType::kSpecial,
      .default_value = "",
@@ -590,7 +599,7 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kShared | kList, .field = SpecialField{SetCacheDatabases, GetCacheDatabases}},
     {.section = kMemory, .name = "cache-policy", .type = OptionType::kEnum,
      .default_value = "allkeys-lru",
-     .meaning = "What maxmemory-policy is for the others, for cache-databases.",
+     .meaning = "The policy of eviction for cache-databases; see maxmemory-policy.",
      .flags = kRuntime | kShared, .choices = kPolicies, .field = &Config::cache_policy},
     {.section = kMemory, .name = "maxmemory-samples", .type = OptionType::kInteger,
      .default_value = "5", .unit = "keys",
@@ -617,7 +626,8 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kShared, .min = 0, .max = kIntMax, .field = &Config::lfu_log_factor},
     {.section = kMemory, .name = "lfu-decay-time", .type = OptionType::kInteger,
      .default_value = "1", .unit = "minutes",
-     .meaning = "And the counter loses one each time that this has passed; 0: never.",
+     .meaning = "With an lfu policy the counter of a key's uses loses one each time that this has "
+                "passed; 0: never.",
      .flags = kRuntime | kShared, .min = 0, .max = kIntMax, .field = &Config::lfu_decay_time_min},
     {.section = kMemory, .name = "hash-max-listpack-entries", .alias = "hash-max-ziplist-entries",
      .type = OptionType::kInteger, .default_value = "512", .unit = "fields",
@@ -625,7 +635,7 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kShared, .min = 0, .field = &Config::hash_max_listpack_entries},
     {.section = kMemory, .name = "hash-max-listpack-value", .alias = "hash-max-ziplist-value",
      .type = OptionType::kInteger, .default_value = "64", .unit = "bytes",
-     .meaning = "So does one with a longer field or value.",
+     .meaning = "A hash with a longer field or value becomes a hash table.",
      .flags = kRuntime | kShared, .min = 0, .field = &Config::hash_max_listpack_value},
     {.section = kMemory, .name = "set-max-intset-entries", .type = OptionType::kInteger,
      .default_value = "512", .unit = "members",
@@ -633,12 +643,14 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kShared, .min = 0, .field = &Config::set_max_intset_entries},
     {.section = kMemory, .name = "set-max-listpack-entries", .type = OptionType::kInteger,
      .default_value = "128", .unit = "members",
-     .meaning = "OBJECT ENCODING calls a set of other members listpack until it has had more, as "
-                "Redis does. Here such a set is a hash table all the same, which takes no more.",
+     .meaning = "OBJECT ENCODING calls a set whose members aren't all integers listpack until it "
+                "has had more of them, as Redis does. Here such a set is a hash table all the "
+                "same, which takes no more.",
      .flags = kRuntime | kShared, .min = 0, .field = &Config::set_max_listpack_entries},
     {.section = kMemory, .name = "set-max-listpack-value", .type = OptionType::kInteger,
      .default_value = "64", .unit = "bytes",
-     .meaning = "And until it has had a longer member.",
+     .meaning = "OBJECT ENCODING calls a set listpack only until it has had a longer member; see "
+                "set-max-listpack-entries.",
      .flags = kRuntime | kShared, .min = 0, .field = &Config::set_max_listpack_value},
     {.section = kMemory, .name = "zset-max-listpack-entries", .alias = "zset-max-ziplist-entries",
      .type = OptionType::kInteger, .default_value = "128", .unit = "members",
@@ -646,7 +658,7 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kShared, .min = 0, .field = &Config::zset_max_listpack_entries},
     {.section = kMemory, .name = "zset-max-listpack-value", .alias = "zset-max-ziplist-value",
      .type = OptionType::kInteger, .default_value = "64", .unit = "bytes",
-     .meaning = "So does one with a longer member.",
+     .meaning = "A sorted set with a longer member becomes a table and a tree.",
      .flags = kRuntime | kShared, .min = 0, .field = &Config::zset_max_listpack_value},
     {.section = kMemory, .name = "hll-sparse-max-bytes", .type = OptionType::kMemory,
      .default_value = "3000", .unit = "bytes",
@@ -658,8 +670,8 @@ constexpr Option kOptions[] = {
      .flags = kRuntime | kShared, .min = 0, .field = &Config::stream_node_max_bytes},
     {.section = kMemory, .name = "stream-node-max-entries", .type = OptionType::kInteger,
      .default_value = "100", .unit = "entries",
-     .meaning = "And of at most so many entries. MAXLEN ~ and MINID ~ take whole nodes away. 0: no "
-                "limit.",
+     .meaning = "A node of a stream has at most so many entries. MAXLEN ~ and MINID ~ take whole "
+                "nodes away. 0: no limit.",
      .flags = kRuntime | kShared, .min = 0, .field = &Config::stream_node_max_entries},
     {.section = kMemory, .name = "maxmemory-clients", .type = OptionType::kMemoryOrPercent,
      .default_value = "0", .unit = "bytes, or percent of maxmemory",
@@ -699,8 +711,8 @@ constexpr Option kOptions[] = {
      .unit = "class, bytes, bytes, seconds",
      .meaning = "For each class (normal, slave, pubsub): a client with more bytes of replies "
                 "waiting than the first number is disconnected, also one above the second for the "
-                "given seconds. 0: no own limit; every buffer ends at 1gb nevertheless. Who has 16mb "
-                "unread is served on when it reads.",
+                "given seconds. 0: no own limit; every buffer ends at 1gb nevertheless. A client "
+                "with 16mb unread is served again when it reads.",
      .flags = kRuntime | kShared | kList, .field = SpecialField{SetOutputLimits, GetOutputLimits}},
 
     {.section = kScripts, .name = "busy-reply-threshold", .alias = "lua-time-limit",
@@ -736,7 +748,7 @@ constexpr Option kOptions[] = {
      .flags = kRuntime, .choices = kLogLevels, .field = &Config::log_level},
     {.section = kWatching, .name = "log-format", .type = OptionType::kEnum,
      .default_value = "legacy",
-     .meaning = "The form of its lines: legacy, which is plain text, logfmt or json.",
+     .meaning = "The form of the log's lines: legacy, which is plain text, logfmt or json.",
      .flags = kRuntime, .choices = kLogFormats, .field = &Config::log_format},
     {.section = kWatching, .name = "log-file", .alias = "logfile", .type = OptionType::kString,
      .default_value = "",
@@ -753,7 +765,7 @@ constexpr Option kOptions[] = {
     {.section = kWatching, .name = "slowlog-max-len",
      .alias = "commandlog-slow-execution-max-len", .type = OptionType::kInteger,
      .default_value = "128", .unit = "commands",
-     .meaning = "How many of them are kept.",
+     .meaning = "How many commands are kept for SLOWLOG GET.",
      .flags = kRuntime, .max = 1000000, .field = &Config::slowlog_max_len},
     {.section = kWatching, .name = "latency-monitor-threshold", .type = OptionType::kInteger,
      .default_value = "0", .unit = "milliseconds",

@@ -8,6 +8,40 @@ namespace {
 
 constexpr size_t kLineWidth = 100;
 
+std::string DefaultOf(const Option& option) {
+  return option.default_value.empty() ? "\"\"" : std::string(option.default_value);
+}
+
+// "1mb to 64gb"; empty unless it is a number with an upper bound that a user may meet.
+std::string BoundsOf(const Option& option) {
+  if (option.type == OptionType::kInteger && option.max < INT32_MAX) {
+    return std::to_string(option.min) + " to " + std::to_string(option.max);
+  }
+  if (option.type == OptionType::kMemory && option.max != INT64_MAX) {
+    return WithUnit(static_cast<uint64_t>(option.min)) + " to " +
+           WithUnit(static_cast<uint64_t>(option.max));
+  }
+  return {};
+}
+
+// Empty for a text, whose form the meaning tells.
+std::string ValuesOf(const Option& option) {
+  if (std::string bounds = BoundsOf(option); !bounds.empty()) return bounds;
+  if (option.type == OptionType::kBool) return "yes, no";
+  if (option.type == OptionType::kInteger) {
+    return std::to_string(option.min) +
+           (option.max == INT64_MAX ? " or more" : " to " + std::to_string(option.max));
+  }
+  if (option.type == OptionType::kMemory) {
+    return WithUnit(static_cast<uint64_t>(option.min)) + " or more";
+  }
+  std::string choices;
+  for (const std::string_view choice : option.choices) {
+    choices += (choices.empty() ? "" : ", ") + std::string(choice);
+  }
+  return choices;
+}
+
 }  // namespace
 
 std::string Wrap(std::string_view text, std::string_view prefix) {
@@ -29,17 +63,23 @@ std::string Explanation(const Option& option) {
   const auto add = [&facts](const std::string& fact) {
     facts += (facts.empty() ? "" : "; ") + fact;
   };
-  if (option.type == OptionType::kInteger && option.max < INT32_MAX) {
-    add(std::to_string(option.min) + " to " + std::to_string(option.max));
-  }
-  if (option.type == OptionType::kMemory && option.max != INT64_MAX) {
-    add(WithUnit(static_cast<uint64_t>(option.min)) + " to " +
-        WithUnit(static_cast<uint64_t>(option.max)));
-  }
+  if (const std::string bounds = BoundsOf(option); !bounds.empty()) add(bounds);
   if (option.flags & kRuntime) {
     add(option.flags & kShared ? "CONFIG SET, for the whole cluster" : "CONFIG SET");
   }
   return std::string(option.meaning) + (facts.empty() ? "" : " (" + facts + ")");
+}
+
+std::vector<std::pair<std::string_view, std::string>> FactsOf(const Option& option) {
+  std::vector<std::pair<std::string_view, std::string>> facts = {{"Default", DefaultOf(option)}};
+  if (std::string values = ValuesOf(option); !values.empty()) {
+    facts.emplace_back("Values", std::move(values));
+  }
+  if (!option.unit.empty()) facts.emplace_back("Unit", option.unit);
+  const char* const reach = option.flags & kShared ? "for the whole cluster" : "for one node";
+  facts.emplace_back("CONFIG SET", option.flags & kRuntime ? reach : "no");
+  if (!option.alias.empty()) facts.emplace_back("Also named", option.alias);
+  return facts;
 }
 
 std::string DocumentedFile(const Config& config) {
@@ -80,11 +120,18 @@ std::string HelpText() {
       section = option.section;
       out += "\n" + std::string(section) + ":\n";
     }
-    out += "  --" + std::string(option.name) + " " +
-           (option.default_value.empty() ? "\"\"" : std::string(option.default_value)) + "\n";
+    out += "  --" + std::string(option.name) + " " + DefaultOf(option) + "\n";
     out += Wrap(Explanation(option), "      ");
   }
   return out;
+}
+
+std::string HelpText(const Option& option) {
+  std::string out = "--" + std::string(option.name) + "\n\n" + Wrap(option.meaning, "  ") + "\n";
+  for (const auto& [label, text] : FactsOf(option)) {
+    out += Wrap(std::string(label) + ": " + text, "  ");
+  }
+  return out + "  Variable: " + VariableName(option.name) + "\n";
 }
 
 }  // namespace holdfast::engine

@@ -12,6 +12,7 @@
 #include "config/config_forms.h"
 #include "config/option_names.h"
 #include "server/redis_conf.h"
+#include "server/usage.h"
 
 namespace holdfast::server {
 namespace {
@@ -75,6 +76,17 @@ std::string WhyNoFile(std::string_view word, bool behind_a_value) {
   }
   if (!behind_a_value) return {};
   return "it is neither a flag nor a file; a value with blanks goes into quotes";
+}
+
+// Whether the word behind --help is meant for it. A file or a flag for a start may stand there,
+// too.
+bool IsTopic(std::string_view word) {
+  return Help(word).ok() || !(IsFile(word) || word.starts_with('-'));
+}
+
+bool NamesTool(std::string_view word) {
+  const std::string_view flag = word.substr(0, word.find('='));
+  return BeginsAForm(flag) && flag != "--config" && !ActionOf(flag).has_value();
 }
 
 // Reads the words one by one.
@@ -232,7 +244,26 @@ void HideInDirective(bool is_user, char* value, std::span<char*> following) {
 
 }  // namespace
 
+std::optional<std::string_view> HelpTopic(int argc, const char* const* argv) {
+  constexpr std::string_view kWithTopic = "--help=";
+  const std::vector<std::string_view> words(argv, argv + argc);
+  for (size_t at = 1; at < words.size(); ++at) {
+    if (words[at].starts_with(kWithTopic)) return words[at].substr(kWithTopic.size());
+    if (ActionOf(words[at]) != Action::kHelp) continue;
+    const std::string_view previous = words[at - 1];
+    const bool follows_option = previous.starts_with("--") && IsDirective(previous.substr(2));
+    if (words[at] == "-h" && follows_option) continue;  // it may be a value
+    if (at + 2 == words.size() && IsTopic(words.back())) return words.back();
+    const auto tool = std::ranges::find_if(words, NamesTool);
+    return tool == words.end() ? "" : tool->substr(0, tool->find('='));
+  }
+  return std::nullopt;
+}
+
 Result<CommandLine> ParseCommandLine(int argc, const char* const* argv) {
+  if (const std::optional<std::string_view> topic = HelpTopic(argc, argv)) {
+    return CommandLine{Action::kHelp, std::string(*topic), {}, {}};
+  }
   return Words(argc, argv).Read();
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -20,9 +21,14 @@ struct GivenFlag {
 
 struct CommandLine {
   Action action = Action::kServe;
+  std::string help_topic;  // see Help
   std::optional<std::string> file;
   std::vector<GivenFlag> flags;  // in order
 };
+
+// What the words ask help about, as by "--help NAME" or "--backup … --help": empty for nothing in
+// particular, nullopt if they don't ask.
+std::optional<std::string_view> HelpTopic(int argc, const char* const* argv);
 
 // Reads the flags; config_loader.h has their syntax. As in Redis a value may go on in the next
 // words ("--maxmemory 2 gb", "--save 900 1"), where that makes sense for the option, and a name and

@@ -298,7 +298,9 @@ Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* c
   LoadedConfig loaded;
   loaded.exit = line.action != Action::kServe;
   if (line.action == Action::kHelp) {
-    loaded.text = Usage();
+    Result<std::string> help = Help(line.help_topic);
+    RETURN_IF_ERROR(help.status());
+    loaded.text = std::move(help).value();
     return loaded;
   }
   if (line.action == Action::kVersion) {

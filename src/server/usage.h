@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/status.h"
+
 namespace holdfast::server {
 
 struct Form {
@@ -17,8 +19,12 @@ struct Form {
 // Forms of one purpose stand together.
 std::span<const Form> Forms();
 
-// --help.
-std::string Usage();
+// Whether a form begins with this flag, as with "--backup".
+bool BeginsAForm(std::string_view flag);
+
+// What --help prints. Without a topic that is one screen; a topic is "all", or the name of an
+// option or of a tool's flag, with or without its dashes.
+Result<std::string> Help(std::string_view topic);
 
 std::string Joined(std::span<const std::string_view> words, std::string_view between);
 

@@ -446,7 +446,6 @@ std::optional<int> RunBackupTool(int argc, const char* const* argv,
                                  const char* const* environment) {
   bool named = false;
   for (const std::string_view word : std::vector<std::string_view>(argv, argv + argc)) {
-    if (word == "--help" || word == "-h") return std::nullopt;
     named |= word == "--backup" || word.starts_with("--backup=") || word == "--restore" ||
              word.starts_with("--restore=");
   }

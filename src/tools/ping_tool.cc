@@ -114,7 +114,7 @@ std::optional<int> RunPingTool(int argc, const char* const* argv, const char* co
   }
   const Result<LoadedConfig> loaded =
       LoadConfig(static_cast<int>(options.size()), options.data(), environment);
-  if (loaded.ok() && loaded.value().exit) {  // --help and the like
+  if (loaded.ok() && loaded.value().exit) {  // --version and the like
     std::fputs(loaded.value().text.c_str(), stdout);
     return 0;
   }

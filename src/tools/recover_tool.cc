@@ -218,7 +218,7 @@ std::optional<int> RunRecoverTool(int argc, const char* const* argv,
     return std::any_of(argv + 1, argv + argc,
                        [flag](const char* word) { return Names(word, flag); });
   };
-  if (has("--help") || has("-h") || !(has(kInspect) || has(kRecover))) return std::nullopt;
+  if (!has(kInspect) && !has(kRecover)) return std::nullopt;
   SetLogLevel(LogLevel::kWarning);
   const bool in_place = has(kRecover) && has(kSurvivors);
   const Result<ToolCall> call =

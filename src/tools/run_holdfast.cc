@@ -4,6 +4,7 @@
 
 #include <csignal>
 #include <cstdio>
+#include <optional>
 #include <sstream>
 #include <string>
 
@@ -26,6 +27,19 @@ namespace {
 
 void Complain(const std::string& line) { std::fprintf(stderr, "holdfast: %s\n", line.c_str()); }
 
+// The exit code of the tool that the words ask for; nullopt if they ask for none, or for help.
+std::optional<int> RunTool(int argc, char** argv) {
+  if (HelpTopic(argc, argv).has_value()) return std::nullopt;
+  if (const std::optional<int> code = RunManualTool(argc, argv)) return code;
+  if (const std::optional<int> code = RunRecoverTool(argc, argv, environ)) return code;
+  if (const std::optional<int> code = RunPingTool(argc, argv, environ)) return code;
+  if (const std::optional<int> code = RunEtcdImportTool(argc, argv)) return code;
+  if (const std::optional<int> code = RunImportTool(argc, argv, environ)) return code;
+  if (const std::optional<int> code = RunCopyTool(argc, argv, environ)) return code;
+  if (const std::optional<int> code = RunBackupTool(argc, argv, environ)) return code;
+  return RunCheckSourceTool(argc, argv, environ);
+}
+
 }  // namespace
 
 int RunHoldfast(int argc, char** argv) {
@@ -33,14 +47,7 @@ int RunHoldfast(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   // The tools need the types of the modules, too.
   commands::Table();
-  if (const std::optional<int> code = RunManualTool(argc, argv)) return *code;
-  if (const std::optional<int> code = RunRecoverTool(argc, argv, environ)) return *code;
-  if (const std::optional<int> code = RunPingTool(argc, argv, environ)) return *code;
-  if (const std::optional<int> code = RunEtcdImportTool(argc, argv)) return *code;
-  if (const std::optional<int> code = RunImportTool(argc, argv, environ)) return *code;
-  if (const std::optional<int> code = RunCopyTool(argc, argv, environ)) return *code;
-  if (const std::optional<int> code = RunBackupTool(argc, argv, environ)) return *code;
-  if (const std::optional<int> code = RunCheckSourceTool(argc, argv, environ)) return *code;
+  if (const std::optional<int> code = RunTool(argc, argv)) return *code;
   Result<LoadedConfig> loaded = LoadConfig(argc, argv, environ);
   if (!loaded.ok()) {
     // One line for each fault.

@@ -235,8 +235,17 @@ def what_is_printed_without_serving():
     assert re.fullmatch(r"holdfast \d+\.\d+\.\d+ .*\n", version.stdout), version.stdout
     usage = run("--help")
     equal(usage.returncode, 0)
-    for word in ("--port", "--partitions", "--durability", "--check-config", "HOLDFAST_"):
+    for word in ("--port", "--cluster-nodes", "--check-config", "HOLDFAST_"):
         assert word in usage.stdout, f"{word} isn't in --help"
+    for word in ("--port", "--partitions", "--durability", "--check-config", "HOLDFAST_"):
+        assert word in run("--help", "all").stdout, f"{word} isn't in --help all"
+    for tool in ("--ping", "--import", "--copy", "--check-source", "--import-etcd", "--backup", "--restore", "--inspect", "--recover"):
+        asked = run(tool, "--help")
+        equal((asked.returncode, asked.stdout), (0, run("--help", tool[2:]).stdout))
+        assert f" {tool} " in asked.stdout, asked.stdout
+    unknown = run("--help", "nothing-like-it")
+    equal((unknown.returncode, unknown.stdout), (1, ""))
+    assert "--help all lists them" in unknown.stderr, unknown.stderr
     directory = temp_dir() / "data"
     check = run(*base(directory), "--check-config")
     equal((check.returncode, check.stderr), (0, ""))
@@ -252,7 +261,7 @@ def what_is_printed_without_serving():
     equal((again.returncode, again.stdout), (0, printed.stdout))
     # And so are its defaults the shipped file.
     shipped = (Path(__file__).resolve().parent.parent.parent / "conf/holdfast.yaml").read_text()
-    equal(run("--print-config").stdout, shipped, "conf/holdfast.yaml is old: make conf")
+    equal(run("--print-config").stdout, shipped, "conf/holdfast.yaml is old: make docs")
 
 
 # --- Ports and directories ----------------------------------------------------------------------

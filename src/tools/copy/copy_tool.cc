@@ -80,7 +80,6 @@ Result<bool> Copy(int argc, char** argv, const char* const* environment, ImportR
 std::optional<int> RunCopyTool(int argc, char** argv, const char* const* environment) {
   bool named = false;
   for (const std::string_view word : std::vector<std::string_view>(argv, argv + argc)) {
-    if (word == "--help" || word == "-h") return std::nullopt;
     named |= word == "--copy" || word.starts_with("--copy=");
   }
   if (!named) return std::nullopt;

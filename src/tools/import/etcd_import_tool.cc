@@ -339,7 +339,6 @@ class EtcdImport {
 std::optional<int> RunEtcdImportTool(int argc, const char* const* argv) {
   bool named = false;
   for (const std::string_view word : std::vector<std::string_view>(argv, argv + argc)) {
-    if (word == "--help" || word == "-h") return std::nullopt;
     named |= word == "--import-etcd" || word.starts_with("--import-etcd=");
   }
   if (!named) return std::nullopt;

@@ -198,7 +198,6 @@ std::optional<int> RunImportTool(int argc, const char* const* argv,
                                  const char* const* environment) {
   bool named = false;
   for (const std::string_view word : std::vector<std::string_view>(argv, argv + argc)) {
-    if (word == "--help" || word == "-h") return std::nullopt;
     named |= word == "--import" || word.starts_with("--import=");
   }
   if (!named) return std::nullopt;

@@ -12,7 +12,7 @@ TEST_CASE("conf/holdfast.yaml is the table written out") {
   REQUIRE_MESSAGE(in.good(), "run from the top folder of the repository");
   std::stringstream content;
   content << in.rdbuf();
-  CHECK_MESSAGE(content.str() == DocumentedFile(Config()), "run `make conf`");
+  CHECK_MESSAGE(content.str() == DocumentedFile(Config()), "run `make docs`");
 }
 
 TEST_CASE("--help and the file have every option of the table that isn't only Redis's") {

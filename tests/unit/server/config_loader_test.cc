@@ -8,6 +8,7 @@
 
 #include "config/option_text.h"
 #include "engine/version.h"
+#include "server/usage.h"
 #include "tests/unit/server/loading.h"
 
 namespace holdfast::server {
@@ -388,6 +389,23 @@ TEST_CASE("an empty file, or one of comments, changes nothing") {
 
 TEST_CASE("the shipped file sets every option to its default") {
   CHECK(Same(Loaded({"conf/holdfast.yaml"}), Config()));
+}
+
+TEST_CASE("--help finds its topic among other words") {
+  const auto text = [](const std::vector<std::string>& words) { return Load(words).value().text; };
+  const std::string screen = Help("").value();
+  CHECK(text({"-h"}) == screen);
+  CHECK(text({"--help", "node.yaml"}) == screen);
+  CHECK(text({"--help", "--port", "1"}) == screen);
+  CHECK(text({"--no-such-flag", "--help"}) == screen);
+  CHECK(text({"--config", "node.yaml", "--help"}) == screen);
+  CHECK(text({"--help", "all"}) == Help("all").value());
+  CHECK(text({"--help", "--port"}) == Help("port").value());
+  CHECK(text({"--help=port"}) == Help("port").value());
+  CHECK(text({"--dir", "d", "--restore=b", "-h"}) == Help("restore").value());
+  CHECK(Loaded({"--requirepass", "-h"}).requirepass == "-h");
+  CHECK(Fault({"--help", "maxmemroy"}) ==
+        "flag --help: there is no option or tool 'maxmemroy'; did you mean maxmemory?");
 }
 
 TEST_CASE("questions are answered instead of serving") {
