@@ -197,7 +197,7 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
   }
   const Config& config = client->core->config();
   // With ONCE it may have been done before, which only EXEC finds out.
-  if (command.has(kDenyOom) && !runs_once && LacksMemoryToQueue(*client)) {
+  if (command.NeedsRoom(args) && !runs_once && LacksMemoryToQueue(*client)) {
     Reject(client, &command, config.Evicts() ? kQueueAboveMaxmemory : kOutOfMemory);
     return;
   }

@@ -106,7 +106,7 @@ bool Partition::NeedsDisk(std::span<const Request> requests) const {
            // FLUSHDB and SWAPDB may put a database on the disk for the commands after them.
            if (command.has(kWrite) && command.route == Route::kEveryPartition) return true;
            if (MayChangeOtherDatabases(command)) return true;
-           return command.has(kDenyOom) && !keyspace_->map().IsInMemory(request.db);
+           return command.NeedsRoom(request.args) && !keyspace_->map().IsInMemory(request.db);
          });
 }
 
@@ -132,7 +132,8 @@ std::string_view Partition::WhyRefused(std::span<const Request> requests, const 
   // A busy script has its partition's open batch, which a local transaction would need.
   uint32_t common = local_txn == nullptr ? uint32_t{kAllowBusy} : 0;
   for (const Request& request : requests) {
-    flags |= request.command->flags;
+    const bool needs_room = request.command->NeedsRoom(request.args);
+    flags |= request.command->flags & ~(needs_room ? 0 : uint32_t{kDenyOom});
     common &= request.command->flags;
   }
   if (common == 0) flags &= ~uint32_t{kAllowBusy};

@@ -334,6 +334,9 @@ struct Command {
   bool NeedsValues(Args args) const {
     return values == ValueUse::kWithOptions ? args.size() > 3 : values != ValueUse::kNever;
   }
+  bool OnlyRenews(Args args) const { return only_renews != nullptr && only_renews(args); }
+  // Whether a full memory or disk refuses the request. A renewal passes, or its lock would be lost.
+  bool NeedsRoom(Args args) const { return has(kDenyOom) && !OnlyRenews(args); }
   // Whether a data command may modify something when it runs.
   bool may_write() const { return (flags & (kWrite | kMayReplicate)) != 0; }
 };

@@ -108,7 +108,7 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
     // A script that has changed something goes on: to take it back would need the store, which may
     // be waiting for room.
     const bool has_changed = wrote_ && context_.emitted();
-    if (refusal.empty() && !has_changed && command.has(engine::kDenyOom) &&
+    if (refusal.empty() && !has_changed && command.NeedsRoom(args) &&
         context_.partition().host()->DiskIsFull()) {
       refusal = engine::kDiskFull;
     }
@@ -116,7 +116,7 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
       refusal_ = "-" + std::string(refusal);
       return refusal_;
     }
-    if (out_of_memory_ && !wrote_ && command.has(engine::kDenyOom)) {
+    if (out_of_memory_ && !wrote_ && command.NeedsRoom(args)) {
       return "-OOM command not allowed when used memory > 'maxmemory'.";
     }
   }

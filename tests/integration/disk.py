@@ -72,6 +72,7 @@ def P43_others_fill_the_disk():
             assert c.error("LOCK", "l", "me", 1000).startswith("MISCONF ")
             assert "MISCONF" in c.error("EVAL", "return redis.call('SET', KEYS[1], 'x')", 1, "k1")
             equal(c("UNLOCK", "nothing", "me"), 0)
+            equal(c("LOCK", "nothing", "me", 1000, "XX"), None)
             equal(c("EXPIRE", "k1", 1000), 1)
             equal(c("EVAL", "return redis.call('PERSIST', KEYS[1])", 1, "k1"), 1)
             there = c("EXISTS", f"k{left - 1}", f"k{left - 2}", "new")

@@ -222,6 +222,22 @@ def xx_renews_and_never_takes():
 
 
 @test
+def xx_renews_while_memory_is_full():
+    with Server(partitions=1).client() as c:
+        token = c("LOCK", "name", "me", MINUTE_MS)
+        c("CONFIG", "SET", "maxmemory", 1)
+        assert c.error("LOCK", "other", "me", MINUTE_MS).startswith("OOM")
+        equal(c("LOCK", "other", "me", MINUTE_MS, "XX"), None)
+        equal(c("LOCK", "name", "me", 2 * MINUTE_MS, "XX"), token)
+        equal(c.pipeline([("MULTI",), ("LOCK", "name", "me", 3 * MINUTE_MS, "XX"), ("EXEC",)])[-1], [token])
+        equal(c("EVAL", "return redis.call('LOCK', KEYS[1], 'me', ARGV[1], 'XX')", 1, "name", 4 * MINUTE_MS), token)
+        assert c("PTTL", "name") > 3 * MINUTE_MS
+        # It lets no other write pass with it.
+        c.pipeline([("MULTI",), ("LOCK", "name", "me", MINUTE_MS, "XX"), ("SET", "key", 1), ("EXEC",)])
+        equal(c("EXISTS", "key"), 0)
+
+
+@test
 def unlock_with_a_token_frees_nothing_that_was_taken_since():
     with Server().client() as c:
         first = c("LOCK", "name", "me", MINUTE_MS)

@@ -285,6 +285,19 @@ def renew_locks(c: Client) -> None:
 
 
 @test
+def renewals_pass_a_long_command_while_memory_is_full():
+    server = Server(partitions=1)
+    c = server.client()
+    fill(c)
+    waiter = take_locks(server)
+    c("CONFIG", "SET", "maxmemory", 1)
+    busy = begin(server, *ENDLESS_ON_ALL_KEYS)
+    renew_locks(c)
+    assert not busy.has_reply() and not waiter.has_reply()
+    server.kill()
+
+
+@test
 def renewals_pass_a_long_command():
     for command in ENDLESS, ENDLESS_ON_ALL_KEYS:
         server = Server(partitions=1)

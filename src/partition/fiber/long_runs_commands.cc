@@ -26,14 +26,7 @@
 #include "partition/txn/local_txn.h"
 
 namespace holdfast::engine {
-namespace {
-
-bool IsRenewal(const Request& request) {
-  const RequestTest only_renews = request.command->only_renews;
-  return only_renews != nullptr && only_renews(request.args);
-}
-
-}  // namespace
+namespace {}  // namespace
 
 // ---- For the handler
 
@@ -178,7 +171,8 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
   const FiberRun& run = *run_;
   if (IsLeaseKeepAlive(requests)) return true;
   const bool only_keeps = requests.size() == 1 && requests[0].command->has(kKeepsSession);
-  const bool only_renews = requests.size() == 1 && IsRenewal(requests[0]);
+  const bool only_renews =
+      requests.size() == 1 && requests[0].command->OnlyRenews(requests[0].args);
   if (run.closed && !only_keeps && !only_renews) return false;
   if (run.origin == origin.Name()) return false;
   bool needs_room = false;
@@ -189,7 +183,7 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
     if (IsFor(command) || command.reads_other_keys || command.names_prefix()) return false;
     if (!FindKeys(command, request.args, &positions) || positions.empty()) return false;
     const bool may_write = command.may_write() && !only_keeps;
-    needs_room |= only_renews ? command.has(kDenyOom) : may_write;
+    needs_room |= may_write && !only_renews;
     const data::Database* database = partition.keyspace_->Logical(request.db);
     for (const int i : positions) {
       const std::string_view name = request.args[static_cast<size_t>(i)];

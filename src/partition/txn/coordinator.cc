@@ -102,7 +102,7 @@ void Coordinator::AddKey(TxnKey key, const std::optional<KeyPart>& part) {
 void Coordinator::AddKeysOf(const Request& request) {
   const Command& command = *request.command;
   writes_ |= command.may_write();
-  needs_room_ |= command.has(kDenyOom) || (RunsScript(command) && command.may_write());
+  needs_room_ |= command.NeedsRoom(request.args) || (RunsScript(command) && command.may_write());
   std::vector<int> positions;
   // What makes no sense is for the handler to refuse.
   if (!FindKeys(command, request.args, &positions)) return;
