@@ -463,7 +463,7 @@ run:
 # Three nodes on 127.0.0.1:7001 to 7003; `make cluster ARGS='--nodes 5'`, `utils/cluster stop --dir
 # ./cluster`.
 cluster:
-	@deps/install.sh run
+	@deps/install.sh cluster
 	@$(MAKE) build
 	utils/cluster start --binary $(BIN) --port 7001 --dir ./cluster $(ARGS)
 

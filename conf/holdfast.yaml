@@ -27,7 +27,8 @@ unixsocket: ""
 # umask says.
 unixsocketperm: 0
 
-# The password that clients must give by AUTH or HELLO; empty: none. (CONFIG SET)
+# The password that clients must give by AUTH or HELLO; empty: none. (CONFIG SET, for the whole
+# cluster)
 requirepass: ""
 
 # How many clients may be connected; more are refused with an error. It is lowered to what the limit

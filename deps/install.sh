@@ -3,6 +3,7 @@
 # same, untried.
 #
 #   deps/install.sh run         what building and running takes (the default)
+#   deps/install.sh cluster     that and what `make cluster` takes
 #   deps/install.sh deb         that and what `make deb` takes
 #   deps/install.sh tuned       that and what `make TUNED=yes` takes
 #   deps/install.sh test        that and what `make test` takes
@@ -18,11 +19,11 @@ group=${1:-run}
 case $group in
   run) groups='run' ;;
   deb) groups='run deb' ;;
-  tuned) groups='run tuned' ;;
+  tuned | cluster) groups='run tuned' ;;
   test) groups='run tuned test' ;;
   test-full) groups='run deb tuned test full' ;;
   bench) groups='run deb tuned test full bench' ;;
-  *) echo "usage: $0 [run|deb|tuned|test|test-full|bench]" >&2; exit 2 ;;
+  *) echo "usage: $0 [run|cluster|deb|tuned|test|test-full|bench]" >&2; exit 2 ;;
 esac
 
 release=other

@@ -261,7 +261,7 @@ std::string WhyNotForget(Core& first, engine::Args names) {
   for (const std::string_view name : names) {
     const engine::Option* option = engine::FindOption(name);
     if (option == nullptr) return "ERR Unknown option '" + std::string(name) + "'";
-    if ((option->flags & engine::kShared) == 0 && option->name != "requirepass") {
+    if (!option->is_set_everywhere()) {
       return "ERR " + std::string(option->name) +
              " is each node's own: CONFIG SET changes it, and "
              "the configuration file counts at the next start";
@@ -363,7 +363,7 @@ bool SetsOptionOfCluster(engine::Args args) {
   for (size_t i = 2; i < args.size(); i += 2) {
     const engine::Option* const option = engine::FindOption(args[i]);
     if (option == nullptr) continue;
-    if ((option->flags & engine::kShared) != 0 || option->name == "requirepass") return true;
+    if (option->is_set_everywhere()) return true;
   }
   return false;
 }

@@ -328,6 +328,7 @@ enum OptionFlags : uint32_t {
   kCapped = 1 << 9,     // kMemory: CapOptions lowers what is above `max`; CONFIG SET refuses it
   kNeeded = 1 << 10,    // fixed, and who wants another value must not be served without it
   kFounding = 1 << 11,  // kShared, and a node's own value counts only when it founds a cluster
+  kOfUser = 1 << 12,    // a rule of the default user, so CONFIG SET changes it on all nodes, too
 };
 
 // How a kSpecial option is read and printed. `set` null: the value follows from other options or
@@ -355,6 +356,9 @@ struct Option {
                TlsAuthClients Config::*, TlsUserName Config::*, LogWriter Config::*,
                LogFormat Config::*, SpecialField>
       field;
+
+  // Whether CONFIG SET changes it on all nodes of a cluster.
+  bool is_set_everywhere() const { return (flags & (kShared | kOfUser)) != 0; }
 };
 
 // All rows, sections together, in the order of the file.

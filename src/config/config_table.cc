@@ -73,7 +73,7 @@ constexpr Option kOptions[] = {
      .field = SpecialField{SetUnixsocketperm, GetUnixsocketperm}},
     {.section = kNetwork, .name = "requirepass", .type = OptionType::kString, .default_value = "",
      .meaning = "The password that clients must give by AUTH or HELLO; empty: none.",
-     .flags = kRuntime | kSecret, .field = &Config::requirepass},
+     .flags = kRuntime | kSecret | kOfUser, .field = &Config::requirepass},
     {.section = kNetwork, .name = "maxclients", .type = OptionType::kInteger,
      .default_value = "10000", .unit = "connections",
      .meaning = "How many clients may be connected; more are refused with an error. It is lowered "

@@ -65,7 +65,7 @@ std::string Explanation(const Option& option) {
   };
   if (const std::string bounds = BoundsOf(option); !bounds.empty()) add(bounds);
   if (option.flags & kRuntime) {
-    add(option.flags & kShared ? "CONFIG SET, for the whole cluster" : "CONFIG SET");
+    add(option.is_set_everywhere() ? "CONFIG SET, for the whole cluster" : "CONFIG SET");
   }
   return std::string(option.meaning) + (facts.empty() ? "" : " (" + facts + ")");
 }
@@ -76,7 +76,7 @@ std::vector<std::pair<std::string_view, std::string>> FactsOf(const Option& opti
     facts.emplace_back("Values", std::move(values));
   }
   if (!option.unit.empty()) facts.emplace_back("Unit", option.unit);
-  const char* const reach = option.flags & kShared ? "for the whole cluster" : "for one node";
+  const char* const reach = option.is_set_everywhere() ? "for the whole cluster" : "for one node";
   facts.emplace_back("CONFIG SET", option.flags & kRuntime ? reach : "no");
   if (!option.alias.empty()) facts.emplace_back("Also named", option.alias);
   return facts;

@@ -33,9 +33,10 @@ TEST_CASE("--help NAME knows each option by all its names, and the flags of tool
     CHECK(text.starts_with("--" + std::string(option.name) + "\n"));
     if (!option.alias.empty()) CHECK(Help(option.alias).value() == text);
   }
-  CHECK(Has(Help("LOG_LEVEL").value(),
-            "  Default: notice\n  Values: debug, verbose, notice, warning, nothing\n"
-            "  CONFIG SET: for one node\n  Also named: loglevel\n  Variable: HOLDFAST_LOG_LEVEL\n"));
+  CHECK(
+      Has(Help("LOG_LEVEL").value(),
+          "  Default: notice\n  Values: debug, verbose, notice, warning, nothing\n"
+          "  CONFIG SET: for one node\n  Also named: loglevel\n  Variable: HOLDFAST_LOG_LEVEL\n"));
   CHECK(Has(Help("maxmemory").value(), "CONFIG SET: for the whole cluster\n"));
   CHECK(Has(Help("cores").value(), "Values: 0 to 1024\n  Unit: threads\n  CONFIG SET: no\n"));
   CHECK(Has(Help("since").value(), "--backup HOST:PORT DIR [--since DIR]"));
