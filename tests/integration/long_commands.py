@@ -291,7 +291,7 @@ def renewals_pass_a_long_command_while_memory_is_full():
     fill(c)
     waiter = take_locks(server)
     c("CONFIG", "SET", "maxmemory", 1)
-    busy = begin(server, *ENDLESS_ON_ALL_KEYS)
+    busy = begin(server, *ENDLESS)
     renew_locks(c)
     assert not busy.has_reply() and not waiter.has_reply()
     server.kill()
