@@ -105,10 +105,11 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
   }
   if (command.has(engine::kWrite)) {
     std::string_view refusal = context_.WhyRefused(engine::kWrite);
-    // A script that has changed something goes on: to take it back would need the store, which may
-    // be waiting for room.
+    // Unlike elsewhere, a renewal by LOCK is refused too: as the first write it would let the rest
+    // pass. A script that has changed something goes on: to take it back would need the store,
+    // which may be waiting for room.
     const bool has_changed = wrote_ && context_.emitted();
-    if (refusal.empty() && !has_changed && command.NeedsRoom(args) &&
+    if (refusal.empty() && !has_changed && command.has(engine::kDenyOom) &&
         context_.partition().host()->DiskIsFull()) {
       refusal = engine::kDiskFull;
     }
@@ -116,7 +117,7 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
       refusal_ = "-" + std::string(refusal);
       return refusal_;
     }
-    if (out_of_memory_ && !wrote_ && command.NeedsRoom(args)) {
+    if (out_of_memory_ && !wrote_ && command.has(engine::kDenyOom)) {
       return "-OOM command not allowed when used memory > 'maxmemory'.";
     }
   }

@@ -84,6 +84,11 @@ bool IsTopic(std::string_view word) {
   return Help(word).ok() || !(IsFile(word) || word.starts_with('-'));
 }
 
+bool WantsValue(std::string_view word) {
+  const Option* const option = word.starts_with("--") ? FindWrittenOption(word.substr(2)) : nullptr;
+  return option != nullptr && option->type != engine::OptionType::kBool;
+}
+
 bool NamesTool(std::string_view word) {
   const std::string_view flag = word.substr(0, word.find('='));
   return BeginsAForm(flag) && flag != "--config" && !ActionOf(flag).has_value();
@@ -247,14 +252,13 @@ void HideInDirective(bool is_user, char* value, std::span<char*> following) {
 std::optional<std::string_view> HelpTopic(int argc, const char* const* argv) {
   constexpr std::string_view kWithTopic = "--help=";
   const std::vector<std::string_view> words(argv, argv + argc);
+  const auto tool = std::ranges::find_if(words, NamesTool);
   for (size_t at = 1; at < words.size(); ++at) {
     if (words[at].starts_with(kWithTopic)) return words[at].substr(kWithTopic.size());
     if (ActionOf(words[at]) != Action::kHelp) continue;
-    const std::string_view previous = words[at - 1];
-    const bool follows_option = previous.starts_with("--") && IsDirective(previous.substr(2));
-    if (words[at] == "-h" && follows_option) continue;  // it may be a value
+    // It may be a value. Among the words for a start, Words finds that out.
+    if (words[at] == "-h" && at > 1 && (tool == words.end() || WantsValue(words[at - 1]))) continue;
     if (at + 2 == words.size() && IsTopic(words.back())) return words.back();
-    const auto tool = std::ranges::find_if(words, NamesTool);
     return tool == words.end() ? "" : tool->substr(0, tool->find('='));
   }
   return std::nullopt;

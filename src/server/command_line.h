@@ -27,7 +27,8 @@ struct CommandLine {
 };
 
 // What the words ask help about, as by "--help NAME" or "--backup … --help": empty for nothing in
-// particular, nullopt if they don't ask.
+// particular, nullopt if they don't ask. Only ParseCommandLine finds a -h amid the words for a
+// start.
 std::optional<std::string_view> HelpTopic(int argc, const char* const* argv);
 
 // Reads the flags; config_loader.h has their syntax. As in Redis a value may go on in the next

@@ -9,6 +9,7 @@
 #include "config/option_names.h"
 #include "config/option_text.h"
 #include "engine/version.h"
+#include "server/redis_conf.h"
 
 namespace holdfast::server {
 namespace {
@@ -188,6 +189,26 @@ std::vector<Form> FormsWith(const std::string& flag) {
   return forms;
 }
 
+// For "tls" or "cluster"; empty if there are none.
+std::string OptionsNamedWith(const std::string& word) {
+  std::vector<std::string_view> names;
+  for (const engine::Option& option : engine::Options()) {
+    if (option.name.find(word) != std::string_view::npos) names.push_back(option.name);
+  }
+  if (word.empty() || names.empty()) return {};
+  return "Options with '" + word + "' in their names; --help NAME describes one:\n\n" +
+         engine::Wrap(Joined(names, ", "), "  ");
+}
+
+std::string HintForTopic(const std::string& name) {
+  if (IsDirective(name) && engine::InsteadOf(name).empty()) {
+    return "it is a directive of redis.conf, which is accepted as a flag, too";
+  }
+  const std::string hint =
+      engine::HintFor(name, [](std::string_view meant) { return std::string(meant); });
+  return hint.empty() ? "--help all lists them" : hint;
+}
+
 }  // namespace
 
 std::span<const Form> Forms() { return kForms; }
@@ -213,13 +234,14 @@ Result<std::string> Help(std::string_view topic) {
   if (const engine::Option* const option = engine::FindWrittenOption(name)) {
     return engine::HelpText(*option);
   }
-  if (const std::vector<Form> forms = FormsWith("--" + name); !forms.empty()) {
-    return Described(forms);
+  const std::string flag = "--" + name;
+  const std::string forms = Described(FormsWith(flag));
+  const std::string options = BeginsAForm(flag) ? "" : OptionsNamedWith(name);
+  if (forms.empty() && options.empty()) {
+    return Status::InvalidArgument("flag --help: there is no option or tool '" + name + "'; " +
+                                   HintForTopic(name));
   }
-  const std::string hint =
-      engine::HintFor(name, [](std::string_view meant) { return std::string(meant); });
-  return Status::InvalidArgument("flag --help: there is no option or tool '" + name + "'; " +
-                                 (hint.empty() ? "--help all lists them" : hint));
+  return options + (options.empty() || forms.empty() ? "" : "\n") + forms;
 }
 
 }  // namespace holdfast::server

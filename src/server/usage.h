@@ -23,7 +23,8 @@ std::span<const Form> Forms();
 bool BeginsAForm(std::string_view flag);
 
 // What --help prints. Without a topic that is one screen; a topic is "all", or the name of an
-// option or of a tool's flag, with or without its dashes.
+// option or of a tool's flag, with or without its dashes. For a part of options' names it lists
+// these.
 Result<std::string> Help(std::string_view topic);
 
 std::string Joined(std::span<const std::string_view> words, std::string_view between);

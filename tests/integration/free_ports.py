@@ -5,6 +5,7 @@ common file is locked for it, until the process ends. All lie below those that t
 """
 
 import fcntl
+import os
 import random
 import socket
 import threading
@@ -16,7 +17,7 @@ FOR_SERVERS = range(20_000, 32_000)
 TRIES = 1000
 
 # The same file whatever TMPDIR is. Closing any descriptor of it would release all locks of the process, so there is only one.
-_locks = open("/tmp/holdfast-test-ports", "ab")
+_locks = open(f"/tmp/holdfast-test-ports-{os.getuid()}", "ab")
 _taken: set[int] = set()
 _mutex = threading.Lock()
 

@@ -225,15 +225,18 @@ def xx_renews_and_never_takes():
 def xx_renews_while_memory_is_full():
     with Server(partitions=1).client() as c:
         token = c("LOCK", "name", "me", MINUTE_MS)
+        shared = c("LOCK", "shared", "me", MINUTE_MS, "LIMIT", 2)
         c("CONFIG", "SET", "maxmemory", 1)
         assert c.error("LOCK", "other", "me", MINUTE_MS).startswith("OOM")
         equal(c("LOCK", "other", "me", MINUTE_MS, "XX"), None)
         equal(c("LOCK", "name", "me", 2 * MINUTE_MS, "XX"), token)
         equal(c.pipeline([("MULTI",), ("LOCK", "name", "me", 3 * MINUTE_MS, "XX"), ("EXEC",)])[-1], [token])
-        equal(c("EVAL", "return redis.call('LOCK', KEYS[1], 'me', ARGV[1], 'XX')", 1, "name", 4 * MINUTE_MS), token)
-        assert c("PTTL", "name") > 3 * MINUTE_MS
+        assert c("PTTL", "name") > 2 * MINUTE_MS
+        for form in (("SHARED", "XX"), ("XX", "LIMIT", 2)):
+            equal(c("LOCK", "shared", "me", MINUTE_MS, *form), shared)
         # It lets no other write pass with it.
         c.pipeline([("MULTI",), ("LOCK", "name", "me", MINUTE_MS, "XX"), ("SET", "key", 1), ("EXEC",)])
+        assert "OOM" in c.error("EVAL", "redis.call('LOCK', KEYS[1], 'me', 1000, 'XX') redis.call('SET', KEYS[2], 1)", 2, "name", "key")
         equal(c("EXISTS", "key"), 0)
 
 

@@ -8,12 +8,11 @@ import os
 import pty
 import re
 import select
-import signal
 import subprocess
 import time
 
 import server_faults
-from harness import BINARY, ROOT, Client, clean_environment, equal, main, ports, temp_dir, test
+from harness import BINARY, ROOT, Client, clean_environment, equal, main, ports, temp_dir, test, wait_for
 from web import get
 
 TUTORIAL = (ROOT / "docs/tutorial.md").read_text()
@@ -45,10 +44,9 @@ class Terminal:
         self.screen, output = pty.openpty()
         with open(self.folder / "errors", "wb") as errors:
             environment = clean_environment() | {"TMPDIR": str(self.folder)}
-            self.shell = subprocess.Popen(
-                ["bash", "-e"], stdin=subprocess.PIPE, stdout=output, stderr=errors, cwd=self.folder, env=environment, start_new_session=True
-            )
+            self.shell = subprocess.Popen(["bash", "-e"], stdin=subprocess.PIPE, stdout=output, stderr=errors, cwd=self.folder, env=environment)
         os.close(output)
+        self.paste("trap 'kill -9 $(jobs -p)' EXIT\n")
 
     def paste(self, commands: str) -> str:
         self.shell.stdin.write(f"{commands}echo pasted\n".encode())
@@ -62,9 +60,8 @@ class Terminal:
         return printed.replace("\r\n", "\n").removesuffix("pasted\n")
 
     def close(self) -> None:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.shell.pid, signal.SIGKILL)
-        self.shell.wait()
+        self.shell.terminate()
+        self.shell.wait(STEP_SECONDS)
         os.close(self.screen)
 
 
@@ -92,7 +89,7 @@ def the_tutorial_runs_as_written():
         for commands, shown in steps:
             kills_the_leader = "count.py\n" in commands
             if kills_the_leader:
-                equal(leader_as_seen_at(first_port + 2), first_port + 1)
+                wait_for("the first node leads", lambda: leader_as_seen_at(first_port + 2) == first_port + 1)
                 equal(get(int(re.search(r"<http://localhost:(\d+)/>", text)[1]), "/")[0], 200)
             compare(shown, terminal.paste(commands))
             if kills_the_leader:

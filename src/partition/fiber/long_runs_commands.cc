@@ -26,7 +26,6 @@
 #include "partition/txn/local_txn.h"
 
 namespace holdfast::engine {
-namespace {}  // namespace
 
 // ---- For the handler
 

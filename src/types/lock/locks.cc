@@ -348,10 +348,11 @@ int64_t RepeatLockmMs(engine::Args args) {
 // Without TOKEN it could give back a lock that its owner has taken again since.
 int64_t RepeatUnlockMs(engine::Args args) { return args.size() == 5 ? engine::kAlwaysSafeMs : 0; }
 
-// LOCK name owner milliseconds XX.
+// LOCK name owner milliseconds [SHARED | LIMIT holders] XX. With SESSION it may join one.
 bool OnlyRenewsLock(engine::Args args) {
-  return args.size() == 5 && EqualsIgnoreCase(args[4], "XX") &&
-         !EqualsIgnoreCase(args[3], "SESSION");
+  if (args.size() < 5 || EqualsIgnoreCase(args[3], "SESSION")) return false;
+  return std::ranges::any_of(args.subspan(4),
+                             [](std::string_view word) { return EqualsIgnoreCase(word, "XX"); });
 }
 
 constexpr Row kLockRows[] = {

@@ -42,6 +42,8 @@ TEST_CASE("--help NAME knows each option by all its names, and the flags of tool
   CHECK(Has(Help("since").value(), "--backup HOST:PORT DIR [--since DIR]"));
   CHECK_FALSE(Has(Help("import").value(), "--import-etcd"));
   CHECK(Has(Help("io-threads").status().message(), "use cores"));
+  CHECK(Has(Help("cluster").value(), "cluster-port, cluster-secret,"));
+  CHECK(Has(Help("include").status().message(), "a directive of redis.conf"));
   CHECK_FALSE(Help("--").ok());
 }
 
