@@ -48,9 +48,17 @@ def figure(server: Server, name: str) -> int:
 
 
 def whole(nodes: list[Server]) -> None:
-    for each in nodes:
-        wait_for("it is ready", lambda each=each: ask(each, "CLUSTER", "READY") == "OK")
-    wait_for("the copies are equal", lambda: {one[b"status"] for one in check(nodes[0])} == {b"equal"})
+    """A node that has logged its restart may still say that it is ready, and close its connections next."""
+
+    def is_whole() -> bool:
+        with contextlib.suppress(OSError, Closed):
+            return are_ready() and {one[b"status"] for one in check(nodes[0])} == {b"equal"} and are_ready()
+        return False
+
+    def are_ready() -> bool:
+        return all(ask(each, "CLUSTER", "READY") == "OK" for each in nodes)
+
+    wait_for("all are ready, and the copies are equal", is_whole, timeout=60)
 
 
 def start_all(nodes: list[Server]) -> None:
