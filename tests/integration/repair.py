@@ -58,7 +58,7 @@ def whole(nodes: list[Server]) -> None:
     def are_ready() -> bool:
         return all(ask(each, "CLUSTER", "READY") == "OK" for each in nodes)
 
-    wait_for("all are ready, and the copies are equal", is_whole, timeout=60)
+    wait_for("all are ready, and the copies are equal", is_whole)
 
 
 def start_all(nodes: list[Server]) -> None:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "integration"))
 import free_ports  # noqa: E402
-from network import CLUSTER_PORT_OFFSET  # noqa: E402
+from free_ports import CLUSTER_PORT_OFFSET  # noqa: E402
 from resp import Client, Closed, ReplyError  # noqa: E402
 
 PATIENCE_S = 1.5

@@ -26,8 +26,7 @@ import time
 from pathlib import Path
 
 import free_ports
-
-CLUSTER_PORT_OFFSET = 10_000
+from free_ports import CLUSTER_PORT_OFFSET
 
 
 class Direct:
