@@ -11,7 +11,6 @@ import socket
 import threading
 
 CLUSTER_PORT_OFFSET = 10_000
-FOR_REDIS_SUITE = range(10_032, 11_000)  # its driver looks for a free one itself, among the 32 below
 FOR_NODES = range(11_000, 21_000)
 FOR_SERVERS = range(20_000, 32_000)
 TRIES = 1000
