@@ -10,6 +10,8 @@ from distributed_loads import PARTITIONS, A, B, apart, count_distributed
 from harness import PATIENCE, Server, equal, long, main, test, wait_for, working
 
 SCRIPT = "for i = 1, tonumber(ARGV[1]) do end return redis.call('INCR', KEYS[1])"
+# On a busy machine a script takes several times as long as it was measured to.
+NEVER_BUSY = {"busy_reply_threshold": 600_000}
 
 
 def loops_a_second(server: Server) -> float:
@@ -50,7 +52,7 @@ def most_scripts_during(servers: list[Server], loads: dict[str, tuple[int, float
 
 
 def most_with_two_leaders(loads: dict[str, tuple[int, float]], rounds: int) -> int:
-    nodes = apart()
+    nodes = apart(**NEVER_BUSY)
     most = most_scripts_during(nodes[:2], loads, rounds)
     equal(count_distributed(nodes), rounds)
     return most
@@ -60,14 +62,15 @@ def most_with_two_leaders(loads: dict[str, tuple[int, float]], rounds: int) -> i
 def a_local_transaction_waits_for_one_queue():
     clients = 12
     for cores in (1, 2):
-        most = most_scripts_during([Server(partitions=PARTITIONS, cores=cores)], {A: (clients, 0.03), B: (clients, 0.04)}, rounds=3)
+        server = Server(partitions=PARTITIONS, cores=cores, **NEVER_BUSY)
+        most = most_scripts_during([server], {A: (clients, 0.03), B: (clients, 0.04)}, rounds=3)
         assert most <= 4 * clients, most
 
 
 @long
 @test
 def a_local_transaction_outwaits_scripts_that_are_longer_than_a_turn():
-    most = most_scripts_during([Server(partitions=PARTITIONS, cores=2)], {A: (2, 2), B: (2, 2.3)}, rounds=2)
+    most = most_scripts_during([Server(partitions=PARTITIONS, cores=2, **NEVER_BUSY)], {A: (2, 2), B: (2, 2.3)}, rounds=2)
     assert most <= 6, most
 
 
@@ -75,7 +78,7 @@ def a_local_transaction_outwaits_scripts_that_are_longer_than_a_turn():
 @test
 def a_partition_with_short_scripts_doesnt_wait_for_long_ones():
     """Whatever waits for both: A must go on serving during each script of B."""
-    server = Server(partitions=PARTITIONS, cores=2)
+    server = Server(partitions=PARTITIONS, cores=2, **NEVER_BUSY)
     rate = loops_a_second(server)
     short, slow, both = (server.client(timeout=60 * PATIENCE) for _ in range(3))
     ends, longest = [], [0.0]
