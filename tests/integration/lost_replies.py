@@ -69,6 +69,16 @@ def so_do_transactions_and_scripts_over_several_partitions():
 
 
 @test
+def and_the_reads_between_them_in_either_partition():
+    script = ("EVAL", "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}", 2, A, B)
+    for key in (A, B):
+        with two_clients(cores=2) as (_, c, other, relay):
+            with replies_lost(c, other, relay, [script, ("GET", key), ("SETNX", key, 7), script]):
+                wait_for("they are committed", lambda other=other: other("GET", B) == b"2")
+            equal(c.read_n(4), [[1, 1], b"1", 0, [2, 2]], key)
+
+
+@test
 def and_a_script_that_comes_to_a_key_of_another_leader():
     with two_clients() as (follower, c, other, relay):
         equal(other("CLUSTER", "TRANSFER", 1, node_id(follower)), "OK")

@@ -3,6 +3,7 @@
 // gets a result of its own. If they have to try again, the first one chooses the way anew.
 #include <algorithm>
 #include <memory>
+#include <span>
 #include <utility>
 
 #include "base/protocol.h"
@@ -21,6 +22,14 @@ bool IsLight(const PeerCommand& one) {
   if (!command.NeedsValues(one.args.args()) || command.elements != ElementUse::kAny) return true;
   const bool is_fast_on_string = (command.acl & kAclString) != 0 && command.has(kFast);
   return is_fast_on_string || command.has(kNeedsLittle);
+}
+
+// A write takes only those earlier replies into the log that have the same home.
+uint32_t HomeAmong(std::span<const uint32_t> partitions,
+                   std::span<const Delegations::Member> earlier) {
+  const bool shares_one =
+      !earlier.empty() && std::ranges::count(partitions, earlier.back().home) > 0;
+  return shares_one ? earlier.back().home : partitions.front();
 }
 
 }  // namespace
@@ -140,7 +149,7 @@ bool Operation::Delegate(uint32_t partition, const Series& series, bool runs_the
     // Its home is a partition that the receiver leads.
     const bool has_several = one->request.IsMultiPartition();
     const uint32_t home = !runs_there   ? partition
-                          : has_several ? one->partition_ids_.front()
+                          : has_several ? HomeAmong(one->partition_ids_, members)
                                         : one->request.partition;
     one->is_named = false;
     members.push_back({&one->request, one.get(), home,
