@@ -16,6 +16,7 @@ from slots import key_of
 
 A, B = key_of(0, 4), key_of(1, 4)
 A2 = f"{{{A}}}2"
+INCREMENT_BOTH = ("EVAL", "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}", 2, A, B)
 
 
 def awaited_keys(c: Client) -> int:
@@ -61,8 +62,7 @@ def writes_and_the_reads_between_them_get_their_replies():
 @test
 def so_do_transactions_and_scripts_over_several_partitions():
     with two_clients(cores=2) as (follower, c, other, relay):
-        script = ("EVAL", "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}", 2, A, B)
-        with replies_lost(c, other, relay, [*multi(("INCR", A), ("INCR", B)), script], forwarded=2):
+        with replies_lost(c, other, relay, [*multi(("INCR", A), ("INCR", B)), INCREMENT_BOTH], forwarded=2):
             wait_for("they are committed", lambda: other("GET", B) == b"2")
         equal(c.read_n(5)[3:], [[1, 1], [2, 2]])
         equal(lost_writes(follower), {"answered": 2})
@@ -70,10 +70,9 @@ def so_do_transactions_and_scripts_over_several_partitions():
 
 @test
 def and_the_reads_between_them_in_either_partition():
-    script = ("EVAL", "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}", 2, A, B)
     for key in (A, B):
         with two_clients(cores=2) as (_, c, other, relay):
-            with replies_lost(c, other, relay, [script, ("GET", key), ("SETNX", key, 7), script]):
+            with replies_lost(c, other, relay, [INCREMENT_BOTH, ("GET", key), ("SETNX", key, 7), INCREMENT_BOTH]):
                 wait_for("they are committed", lambda other=other: other("GET", B) == b"2")
             equal(c.read_n(4), [[1, 1], b"1", 0, [2, 2]], key)
 
