@@ -161,7 +161,9 @@ void Cluster::Listen(net::Socket socket) {
       });
 }
 
-raft::NodeId Cluster::LastingSuccessor(const Side& side, engine::Partition* partition) const {
+raft::NodeId Cluster::LastingSuccessor(const engine::Core& core,
+                                       engine::Partition* partition) const {
+  const Side& side = *sides_[core.number()];
   const raft::Group& group = partition->replica()->group();
   const auto successor_of = [&](absl::FunctionRef<bool(raft::NodeId)> is_asked) {
     return Successor(group.membership(), *side.view, [&](raft::NodeId peer) {
@@ -169,9 +171,7 @@ raft::NodeId Cluster::LastingSuccessor(const Side& side, engine::Partition* part
     });
   };
   // A node that is still building its indexes is chosen only if no other one may lead.
-  const auto has_indexes = [&](raft::NodeId peer) {
-    return !LacksIndexes(*side.core, *partition, peer);
-  };
+  const auto has_indexes = [&](raft::NodeId peer) { return !LacksIndexes(core, *partition, peer); };
   const raft::NodeId indexed = successor_of(has_indexes);
   const bool heeds_indexes = indexed != raft::kNoNode && side.view->plans.MayLead(indexed);
   const auto best_of = [&](absl::FunctionRef<bool(raft::NodeId)> is_asked) {
@@ -220,7 +220,7 @@ Cluster::Leaving Cluster::HandOver(engine::Core& core, int64_t copy_until_ms) {
       continue;
     }
     if (group.standing().role != raft::Role::kLeader) continue;
-    raft::NodeId successor = LastingSuccessor(*side, partition.get());
+    raft::NodeId successor = LastingSuccessor(core, partition.get());
     const uint64_t term = group.standing().term;
     const uint64_t first_term = side->handed_over.try_emplace(partition->id(), term).first->second;
     // One that ends as well takes no keys in memory, and may hand the leadership back.

@@ -81,6 +81,9 @@ class Cluster final : private MetaTable {
   // is the partition's.
   bool LacksIndexes(const engine::Core& core, engine::Partition& partition,
                     raft::NodeId node) const;
+  // The node that would get the partition if this one, its leader, ended now. kNoNode: there is
+  // none that doesn't end, too. The core is the partition's.
+  raft::NodeId LastingSuccessor(const engine::Core& core, engine::Partition* partition) const;
   // How long messages took to each other node and back. Any thread.
   std::vector<std::pair<raft::NodeId, Durations::Counts>> RoundTrips() const {
     return node_heartbeat_->RoundTrips();
@@ -204,8 +207,6 @@ class Cluster final : private MetaTable {
   // A refused transfer is tried again by a later Tick, if it is still needed.
   // See Handover::Transfer.
   void Transfer(engine::Partition* partition, raft::NodeId to, engine::Handover::Terms terms);
-  // For a node that ends: one that doesn't. kNoNode: there is none.
-  raft::NodeId LastingSuccessor(const Side& side, engine::Partition* partition) const;
   void Report(Side* side, engine::Partition& partition);
   // Core 0: what this node's record is to say, but for its state.
   NodeRecord OwnRecord(const Side& side) const;

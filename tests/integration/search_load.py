@@ -11,7 +11,7 @@ import time
 
 from distributed_loads import KEYS, apart, transaction
 from harness import SANITIZER, Client, ReplyError, Server, equal, long, main, sanitized, scaled, skip_part, test, wait_for, working
-from nodes import cluster, lead_all, leader_of, node_id, others, raft
+from nodes import cluster, lead_all, leader_of, node_id, others, paused, raft
 from resp import encode
 from search_model import calls, info
 
@@ -275,6 +275,22 @@ def is_ready(server: Server) -> bool:
         return c.ask("CLUSTER", "READY") == "OK"
 
 
+def await_permission_to_stop(server: Server) -> None:
+    with server.client() as c:
+        wait_for("it may stop", lambda: c.ask("CLUSTER", "MAYSTOP") == "OK", timeout=60)
+
+
+def slowed(server: Server):
+    """Meanwhile it runs a fifth of the time, which is enough to answer its leader."""
+
+    def stutter() -> None:
+        with paused(server):
+            time.sleep(0.08)
+        time.sleep(0.02)
+
+    return working(stutter)
+
+
 def refusals_by_builds(c: Client, refusals: list):
     def search() -> None:
         reply = c.ask(*COUNT)
@@ -290,10 +306,30 @@ def a_rolling_restart_fails_no_search():
     nodes[0].client()("CONFIG", "SET", "cluster-retry-timeout", 300)
     for each in [*nodes, nodes[0]]:
         with working(refusals_by_builds(others(nodes, each)[0].client(timeout=60), refusals)):
+            await_permission_to_stop(each)
             each.restart()
             wait_for("it is ready", lambda each=each: is_ready(each), timeout=60)
             wait_for("it leads", lambda each=each: each.client().ask("CLUSTER", "TRANSFER", 0, node_id(each)) and raft(each)["role"] == "leader")
             equal(each.client()(*COUNT), [scaled(1000)])
+    equal(refusals, [])
+
+
+@test(180)
+def a_leader_may_not_stop_while_its_successor_builds():
+    nodes = slowly_built(own=iter([{"zone": "a"}, {"zone": "b"}, {"zone": "c"}]).__next__, rebalance="no")
+    leader, successor, third = nodes
+    lead_all(leader, 1)
+    c, refusals = leader.client(), []
+    c("CONFIG", "SET", "no-leader-zones", "c", "cluster-retry-timeout", 300)
+    refusal = f"TRYAGAIN node {node_id(successor)} would lead partition 0, and is still building its search indexes"
+    successor.restart()
+    with slowed(successor):
+        wait_for("it is refused", lambda: str(c.ask("CLUSTER", "MAYSTOP")) == refusal)
+        await_permission_to_stop(third)
+    await_permission_to_stop(leader)
+    with working(refusals_by_builds(third.client(timeout=60), refusals)):
+        leader.terminate()
+        equal(successor.client()(*COUNT), [scaled(1000)])
     equal(refusals, [])
 
 

@@ -1,4 +1,5 @@
-// CLUSTER MAYSTOP: whether every group would keep its majority without this node.
+// CLUSTER MAYSTOP: whether every group would keep its majority without this node, and every
+// partition that it leads has a successor that can answer searches.
 //
 // Each group's leader is asked. It counts the other voters that answer it, and have its log as of
 // the first question. So a voter that catches up, or whose disk hangs, doesn't count. A voter
@@ -31,6 +32,11 @@ namespace {
 constexpr uint64_t kMayStopWaitMs = 1000;
 constexpr uint64_t kMayStopAskAgainMs = 50;
 
+std::string NameInErrors(const engine::SlotMap& map, uint32_t group) {
+  if (group == map.meta().id) return "the group meta";
+  return fmt::format("partition {}", map.Get(group).number);
+}
+
 // Asks all leaders at once, and again while they say no. Client's core only.
 class StopQuestion final : public std::enable_shared_from_this<StopQuestion> {
  public:
@@ -39,8 +45,7 @@ class StopQuestion final : public std::enable_shared_from_this<StopQuestion> {
 
   void Begin(const std::vector<engine::SlotMap::Row>& groups) {
     for (const engine::SlotMap::Row& row : groups) {
-      const bool is_meta = row.id == home_.engine().map().meta().id;
-      const std::string name = is_meta ? "the group meta" : fmt::format("partition {}", row.number);
+      const std::string name = NameInErrors(home_.engine().map(), row.id);
       doubts_[row.id] = {name, "CLUSTERDOWN " + name + " has no leader that answers"};
     }
     home_.RunAfter(kMayStopWaitMs, [weak = weak_from_this()] {
@@ -77,7 +82,7 @@ class StopQuestion final : public std::enable_shared_from_this<StopQuestion> {
       return;
     } else {
       index = reply.elements[0].integer;
-      doubt.error = "NOQUORUM " + doubt.group + " " + reply.elements[1].string;
+      doubt.error = reply.elements[1].string;
     }
     home_.RunAfter(kMayStopAskAgainMs,
                    [self = shared_from_this(), group, index] { self->Ask(group, index); });
@@ -150,8 +155,24 @@ std::string WhyNeeded(const engine::Core& core, const raft::Group& group,
                      voters.size(), left, faults);
 }
 
+// The error for a node that the group needs now; empty: it doesn't.
+std::string RefusalOfStop(const engine::Core& core, engine::Partition& partition, raft::NodeId node,
+                          uint64_t index) {
+  const raft::Group& group = partition.replica()->group();
+  const std::string name = NameInErrors(core.engine().map(), partition.id());
+  std::string reason = WhyNeeded(core, group, group.membership().voters, node, index);
+  if (reason.empty()) reason = WhyNeeded(core, group, group.membership().outgoing, node, index);
+  if (!reason.empty()) return fmt::format("NOQUORUM {} {}", name, reason);
+  if (node != group.self()) return {};
+  const cluster::Cluster& all = *ServicesOf(core).cluster;
+  const raft::NodeId successor = all.LastingSuccessor(core, &partition);
+  if (successor == raft::kNoNode || !all.LacksIndexes(core, partition, successor)) return {};
+  return fmt::format("TRYAGAIN node {} would lead {}, and is still building its search indexes",
+                     cluster::FormatId(successor), name);
+}
+
 // CLUSTER CANSPARE partition node-id index. The index 0 stands for the end of the log. The reply
-// has the index, and the reason why the node is needed, or an empty one.
+// has the index, and the error for CLUSTER MAYSTOP, or an empty string.
 void ClusterCanspare(engine::ExecContext& ctx) {
   raft::NodeId node;
   int64_t asked;
@@ -163,21 +184,19 @@ void ClusterCanspare(engine::ExecContext& ctx) {
   const raft::Group& group = ctx.partition().replica()->group();
   const uint64_t index =
       asked > 0 ? std::min(static_cast<uint64_t>(asked), group.last_index()) : group.last_index();
-  std::string reason = WhyNeeded(core, group, group.membership().voters, node, index);
-  if (reason.empty()) reason = WhyNeeded(core, group, group.membership().outgoing, node, index);
   ctx.reply.Array(2);
   ctx.reply.Integer(static_cast<int64_t>(index));
-  ctx.reply.Bulk(reason);
+  ctx.reply.Bulk(RefusalOfStop(core, ctx.partition(), node, index));
 }
 
 constexpr Row kMayStopRows[] = {
     Row("cluster|maystop", ClusterMaystop, 2, kAdmin | kNoscript | kNoMulti | kAllowBusy, "0.5.0",
-        "", "Says whether every group would keep its majority without this node",
+        "", "Says whether the cluster would keep its majorities and searches without this node",
         "O(N) for N partitions")
         .Tips("nondeterministic_output"),
     Row("cluster|canspare", ClusterCanspare, 5,
         kAdmin | kNoscript | kNoMulti | kAllowBusy | kInternal, "0.5.0", "partition node-id index",
-        "Says whether a group has a majority without a node; CLUSTER MAYSTOP asks this",
+        "Says whether a group can do without a node; CLUSTER MAYSTOP asks this",
         "O(N) for N voters")
         .RunsOn(Route::kPartition),
 };
