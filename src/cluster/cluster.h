@@ -77,8 +77,7 @@ class Cluster final : private MetaTable {
   bool IsEnding(const engine::Core& core, raft::NodeId node) const {
     return sides_[core.number()]->ending.contains(node);
   }
-  // Whether that node would fail searches that this one answers, if it led the partition. The core
-  // is the partition's.
+  // Whether that node would fail searches if it led the partition. The core is the partition's.
   bool LacksIndexes(const engine::Core& core, engine::Partition& partition,
                     raft::NodeId node) const;
   // The node that would get the partition if this one, its leader, ended now. kNoNode: there is

@@ -71,8 +71,7 @@ void Cluster::ExchangeLiveness(Side* side) {
 
 bool Cluster::LacksIndexes(const engine::Core& core, engine::Partition& partition,
                            raft::NodeId node) const {
-  if (!partition.keyspace().has_indexes() || partition.indexes().IsBuilding()) return false;
-  if (!core.AllRead(kProtocolWithIndexBuilds)) return false;
+  if (!partition.keyspace().has_indexes() || !core.AllRead(kProtocolWithIndexBuilds)) return false;
   const Side& side = *sides_[core.number()];
   const auto heard = side.with_indexes.find(node);
   return heard == side.with_indexes.end() || !heard->second.contains(partition.id());

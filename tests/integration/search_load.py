@@ -326,6 +326,8 @@ def a_leader_may_not_stop_while_its_successor_builds():
     with slowed(successor):
         wait_for("it is refused", lambda: str(c.ask("CLUSTER", "MAYSTOP")) == refusal)
         await_permission_to_stop(third)
+        c(*"FT.CREATE j SCHEMA t TEXT".split())  # a build of its own is no reason to go
+        assert c.ask("CLUSTER", "MAYSTOP") != "OK"
     await_permission_to_stop(leader)
     with working(refusals_by_builds(third.client(timeout=60), refusals)):
         leader.terminate()
