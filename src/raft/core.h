@@ -47,6 +47,7 @@ class Group::Core {
   bool IsQuorumWith(NodeId other) const;
   bool transfer_waits() const { return transfer_waits_; }
   uint64_t membership_index() const { return configurations_.back().index; }
+  uint64_t term_start_index() const { return term_start_index_; }
   std::optional<PeerStatus> StatusOf(NodeId id) const;
   uint64_t CompactionIndex(uint64_t applied) const;
   bool WantsSnapshot(LogPosition last) const;

@@ -149,6 +149,7 @@ bool Group::changing() const { return core_->changing(); }
 bool Group::IsQuorumWith(NodeId other) const { return core_->IsQuorumWith(other); }
 bool Group::transfer_waits() const { return core_->transfer_waits(); }
 uint64_t Group::membership_index() const { return core_->membership_index(); }
+uint64_t Group::term_start_index() const { return core_->term_start_index(); }
 std::optional<PeerStatus> Group::StatusOf(NodeId peer) const { return core_->StatusOf(peer); }
 uint64_t Group::first_index() const { return core_->log().first_index(); }
 uint64_t Group::last_index() const { return core_->log().last_index(); }

@@ -115,6 +115,8 @@ class Group {
   bool transfer_waits() const;
   // The entry that has made the membership; 0: the log doesn't have it.
   uint64_t membership_index() const;
+  // The first entry of this leader's term. REQUIRES: it leads.
+  uint64_t term_start_index() const;
 
   // What a leader knows of another member; none when it does not lead or there is no such member.
   std::optional<PeerStatus> StatusOf(NodeId peer) const;

@@ -9,7 +9,7 @@ import random
 import time
 
 from harness import Server, equal, long, main, scaled, test, wait_for, working
-from nodes import cluster, lead_all, leader_of, node_id, others, paused, raft, spread_leaders
+from nodes import cluster, lead_all, leader_of, node, node_id, others, paused, raft, spread_leaders
 from placed import placed, places
 from slots import key_of
 
@@ -98,6 +98,20 @@ def a_flush_or_swap_meanwhile_brings_nothing_back():
         c("SWAPDB", 0, 1)
     wait_for("it leads", lambda: raft(target)["role"] == "leader")
     equal((c("KEYS", "*"), second("DBSIZE"), second("EXISTS", "a0")), ([b"new"], 5000, 1))
+
+
+@test(120)
+def keys_go_along_while_the_members_change():
+    for count in (200, 12_000):  # in the last parcel, and more than that takes
+        (first,) = cache_cluster(size=1)
+        c = first.client()
+        fill(c, count)
+        second = node(first, partitions=1, **OPTIONS)
+        # The first that is accepted follows the entry that gives it a vote, before that is committed.
+        transfers = [("CLUSTER", "TRANSFER", 0, node_id(second))] * 1000
+        wait_for("it may lead", lambda c=c, transfers=transfers: any(c.ask(*one) == "OK" for one in transfers))
+        wait_for("it leads", lambda second=second: raft(second)["role"] == "leader")
+        equal(second.client()("DBSIZE"), count)
 
 
 @test

@@ -389,8 +389,6 @@ void ClusterTransfer(ExecContext& ctx) {
       return ctx.reply.Simple("OK");
     case raft::Refusal::kTransferring:
       return ctx.Error("ERR Leadership is on its way to another node already");
-    case raft::Refusal::kChanging:
-      return ctx.Error("TRYAGAIN The members are being changed");
     case raft::Refusal::kInvalid:
       return ctx.Error(
           "ERR Node " + FormatId(id) +

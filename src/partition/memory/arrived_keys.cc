@@ -105,7 +105,8 @@ void ArrivedKeys::Adopt() {
   CHECK(partition_->leadership().leads());
   const std::optional<Parcel> last = std::exchange(last_, {});
   if (!last.has_value()) return DropAside();
-  if (partition_->replica()->last_index() != last->index + 1) {
+  // Behind its first entry, this leader may have ended a change of members.
+  if (partition_->replica()->group().term_start_index() != last->index + 1) {
     LogDropped("the log has changed since they were copied");
     return DropAside();
   }

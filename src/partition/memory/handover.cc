@@ -49,7 +49,7 @@ raft::Refusal Handover::Transfer(raft::NodeId to, Terms terms) {
   const int64_t now_ms = host_->clock().MonotonicMs();
   terms.until_ms = std::min(terms.until_ms, now_ms + host_->config().handover_timeout_s * 1000);
   const raft::Group& group = partition_->replica()->group();
-  const bool may_transfer = partition_->ready() && !group.changing() && to != group.self() &&
+  const bool may_transfer = partition_->ready() && to != group.self() &&
                             std::ranges::count(group.membership().voters, to) > 0;
   const bool copies = may_transfer && IsWanted() && host_->AllRead(kProtocolWithParcels) &&
                       Bytes() > host_->parcel_sizes().usual && now_ms < terms.until_ms;
@@ -129,7 +129,6 @@ std::string Handover::Encode(Parcel parcel) {
 void Handover::BeginTransfer() {
   const std::shared_ptr<Copy> copy = copy_;
   const raft::Refusal refusal = partition_->replica()->Transfer(copy->to);
-  if (refusal == raft::Refusal::kChanging) return;  // the next tick tries again
   copy->is_transferring = true;
   if (refusal != raft::Refusal::kNone) DropCopy();
 }

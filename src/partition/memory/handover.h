@@ -5,10 +5,10 @@
 //              stops serving, commits its log up to i, sends the last parcel, lets the transfer go
 //              on
 //     target   keeps them aside (partition/memory/arrived_keys.h), is elected, and takes them if
-//              its log ends at i + 1
+//              its term begins with entry i + 1
 //
-// Entry i + 1 is then the target's own, so no node has served since the last parcel was sent: any
-// other leader commits an entry first, and so does this one if the transfer fails.
+// No node has then served since the last parcel was sent: any other leader commits an entry first,
+// and so does this one if the transfer fails.
 //
 // A key may be missing afterwards, but is never stale. So a full target or the deadline only ends
 // the copying early, unless the transfer is optional.
