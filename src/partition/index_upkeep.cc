@@ -403,6 +403,12 @@ bool IndexUpkeep::MustWaitFor(const data::Database& database, data::Index& index
     index.BreakPins();
   }
   if (!writes_first && now_ms < index.reserved_until_ms) return true;
+  // Beside writers an older backlog shrinks slowly. They wait for it, too, unless that would take
+  // long enough to fail them.
+  const int64_t backlog_ms = static_cast<int64_t>(index.backlog()) * index.ns_per_key / 1'000'000;
+  if (IsOnlyBehindWrites(index) && backlog_ms < host_->config().cluster_retry_timeout_ms / 2) {
+    index.OwePending();
+  }
   if (IsLate(index)) return IsOnlyBehindWrites(index) ? keep_waiting() : !IsOverdue(index);
   if (index.backlog() > 0) {
     const bool has_caught_up = CatchUpBriefly(index, host_->clock());

@@ -5,7 +5,8 @@
 // the disk. It first does the keys that writers have made pending, which are *owed*. While those
 // would take more than a few milliseconds, the index is *outrun*, and writes of its keys wait. Then
 // an older backlog, of a build or from under a pin, gets a slice that grows with that work. The
-// build of a new index gets none while memory is full.
+// build of a new index gets none while memory is full. A backlog of writes becomes owed when a
+// search waits for it.
 //
 // A part of its partition, on that one's thread.
 #pragma once

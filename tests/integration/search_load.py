@@ -155,6 +155,32 @@ def a_search_waits_for_what_was_written_under_a_pin():
     equal(c(*COUNT), [1000 + scaled(3000)])
 
 
+@test(120)
+def and_so_do_writers_while_it_waits():
+    server = Server(partitions=1, cores=1, cluster_retry_timeout=600_000)
+    c, searcher, writer, slow = (server.client(timeout=120) for _ in range(4))
+    c(*"FT.CREATE i PREFIX 1 d: SCHEMA g TAG t TEXT".split())
+    fill(c, 1000)
+    own, uses, waits = slow("CLIENT", "ID"), info(c, "i")["number_of_uses"], []
+    slow.send(*slow_search(60_000))
+    wait_for("it has begun", lambda: info(c, "i")["number_of_uses"] > uses)
+    c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:new' .. i, 't', ARGV[2]) end", 0, scaled(6000), " ".join(WORDS[:2000]))
+    searcher.send(*COUNT)
+
+    def write() -> None:
+        sent_at = time.monotonic()
+        writer("HSET", "d:0", "t", "x")
+        waits.append(time.monotonic() - sent_at)
+
+    with working(write):
+        wait_for("a write passes the pin", lambda: waits)
+        c("CLIENT", "KILL", "ID", own)
+        began = time.monotonic()
+        equal(searcher.read(), [1000 + scaled(6000)])
+        took = time.monotonic() - began
+    assert max(waits) > took / 4, (max(waits), took)
+
+
 @test
 def a_counter_beside_a_long_text_costs_little():
     server = Server(partitions=1, cores=1)

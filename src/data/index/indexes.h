@@ -50,6 +50,8 @@ class Index {
   bool CatchUp();
   // The number of keys that CatchUp has yet to look at; during a walk, an estimate above 0.
   uint64_t backlog() const;
+  // Makes all pending keys owed, also those that were written under a pin.
+  void OwePending() { owed_keys = pending(); }
   // Whether the walk may yet find keys for it.
   bool is_walked() const { return walk_begin_.has_value(); }
   // The keys that the walk has seen since it joined. REQUIRES: is_walked().
