@@ -33,6 +33,9 @@ constexpr int64_t kMostForFewKeysMs = 10;
 constexpr int64_t kAdmittedMs = 10;
 // How long new searches leave an index to a waiting request. That is tried again sooner.
 constexpr int64_t kReservedMs = 5;
+// Beside writers an older backlog shrinks slowly. So while a search waits for it, they take turns.
+constexpr int64_t kBacklogsTurnMs = 500;
+constexpr int64_t kWritersTurnMs = 250;
 // What expired keys cost a search. The heaps have all keys of the database, so it also meets keys
 // that its index doesn't cover.
 constexpr uint64_t kCostOfSkipping = 1;
@@ -275,6 +278,12 @@ void IndexUpkeep::FollowSuggestion() {
 
 // ---- Writes
 
+bool IndexUpkeep::HoldsWriters(const data::Index& index, bool for_several_partitions) const {
+  if (IsOutrun(index, for_several_partitions)) return true;
+  return !index.is_pinned() && IsLate(index) &&
+         host_->clock().MonotonicMs() < index.holds_writers_until_ms;
+}
+
 bool IndexUpkeep::Writes(const Request& request, const data::Index& index) const {
   const data::Keyspace& keyspace = partition_->keyspace();
   std::vector<int> positions;
@@ -290,13 +299,13 @@ bool IndexUpkeep::Writes(const Request& request, const data::Index& index) const
   });
 }
 
-bool IndexUpkeep::WritesOutrunIndex(const Request& request, bool is_multi_partition) const {
+bool IndexUpkeep::WritesHeldKeys(const Request& request, bool is_multi_partition) const {
   const Command& command = *request.command;
   const data::Keyspace& keyspace = partition_->keyspace();
   bool writes = false;
   VisitIndexed(keyspace, [&](const data::Database& database) {
     for (const data::Index* const index : database.indexes->behind()) {
-      if (writes || !IsOutrun(*index, is_multi_partition)) continue;
+      if (writes || !HoldsWriters(*index, is_multi_partition)) continue;
       if (RunsScript(command)) {
         // It may select any database.
         const auto written = database.indexes->UsedBy(request.args[1], Use::kWrite);
@@ -316,7 +325,7 @@ bool IndexUpkeep::MustWaitToWrite(uint32_t db, std::string_view key) const {
   const data::Database& database = *keyspace.Logical(db);
   if (database.indexes == nullptr) return false;
   return std::ranges::any_of(database.indexes->behind(), [&](const data::Index* index) {
-    if (!IsOutrun(*index, /*for_several_partitions=*/true) || !index->HasPrefixOf(key))
+    if (!HoldsWriters(*index, /*for_several_partitions=*/true) || !index->HasPrefixOf(key))
       return false;
     const data::Object* const object = database.table.Find(keyspace.Hash(key));
     return object == nullptr || index->Covers(*object);
@@ -331,7 +340,7 @@ void IndexUpkeep::NoteScriptWrite(const ExecContext& context) const {
   if (script == nullptr || indexes == nullptr) return;
   for (data::Index* const index : indexes->behind()) {
     // The script's text is hashed each time, so only while it matters.
-    if (IsOutrun(*index, /*for_several_partitions=*/false) && Writes(inner, *index)) {
+    if (HoldsWriters(*index, /*for_several_partitions=*/false) && Writes(inner, *index)) {
       indexes->NoteScript(script->args[1], Use::kWrite, index);
     }
   }
@@ -375,7 +384,7 @@ bool IndexUpkeep::MustWait(std::span<const Request> requests, bool is_multi_part
       });
       if (waits) return true;
     }
-    if (command.may_write() && WritesOutrunIndex(request, is_multi_partition)) return true;
+    if (command.may_write() && WritesHeldKeys(request, is_multi_partition)) return true;
     has_written |= command.may_write();
   }
   return false;
@@ -403,13 +412,13 @@ bool IndexUpkeep::MustWaitFor(const data::Database& database, data::Index& index
     index.BreakPins();
   }
   if (!writes_first && now_ms < index.reserved_until_ms) return true;
-  // Beside writers an older backlog shrinks slowly. They wait for it, too, unless that would take
-  // long enough to fail them.
-  const int64_t backlog_ms = static_cast<int64_t>(index.backlog()) * index.ns_per_key / 1'000'000;
-  if (IsOnlyBehindWrites(index) && backlog_ms < host_->config().cluster_retry_timeout_ms / 2) {
-    index.OwePending();
+  if (IsLate(index)) {
+    if (!IsOnlyBehindWrites(index)) return !IsOverdue(index);
+    if (now_ms >= index.holds_writers_until_ms + kWritersTurnMs) {
+      index.holds_writers_until_ms = now_ms + kBacklogsTurnMs;
+    }
+    return keep_waiting();
   }
-  if (IsLate(index)) return IsOnlyBehindWrites(index) ? keep_waiting() : !IsOverdue(index);
   if (index.backlog() > 0) {
     const bool has_caught_up = CatchUpBriefly(index, host_->clock());
     if (!has_caught_up && keep_waiting()) return true;

@@ -5,8 +5,8 @@
 // the disk. It first does the keys that writers have made pending, which are *owed*. While those
 // would take more than a few milliseconds, the index is *outrun*, and writes of its keys wait. Then
 // an older backlog, of a build or from under a pin, gets a slice that grows with that work. The
-// build of a new index gets none while memory is full. A backlog of writes becomes owed when a
-// search waits for it.
+// build of a new index gets none while memory is full. While a search waits for an older backlog of
+// writes, the writers of its keys wait most of the time, too.
 //
 // A part of its partition, on that one's thread.
 #pragma once
@@ -65,7 +65,9 @@ class IndexUpkeep {
                                           int64_t now_ms);
 
  private:
-  bool WritesOutrunIndex(const Request& request, bool is_multi_partition) const;
+  // Whether writes of the index's keys have to wait now.
+  bool HoldsWriters(const data::Index& index, bool for_several_partitions) const;
+  bool WritesHeldKeys(const Request& request, bool is_multi_partition) const;
   // Whether the request writes a key of this partition that the index covers, now or afterwards.
   bool Writes(const Request& request, const data::Index& index) const;
   // `writes_first`: the request may change keys before it searches.

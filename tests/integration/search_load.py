@@ -164,7 +164,7 @@ def and_so_do_writers_while_it_waits():
     own, uses, waits = slow("CLIENT", "ID"), info(c, "i")["number_of_uses"], []
     slow.send(*slow_search(60_000))
     wait_for("it has begun", lambda: info(c, "i")["number_of_uses"] > uses)
-    c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:new' .. i, 't', ARGV[2]) end", 0, scaled(6000), " ".join(WORDS[:2000]))
+    c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:new' .. i, 't', ARGV[2]) end", 0, scaled(12_000), " ".join(WORDS[:2000]))
     searcher.send(*COUNT)
 
     def write() -> None:
@@ -176,9 +176,11 @@ def and_so_do_writers_while_it_waits():
         wait_for("a write passes the pin", lambda: waits)
         c("CLIENT", "KILL", "ID", own)
         began = time.monotonic()
-        equal(searcher.read(), [1000 + scaled(6000)])
+        equal(searcher.read(), [1000 + scaled(12_000)])
         took = time.monotonic() - began
-    assert max(waits) > took / 4, (max(waits), took)
+    held = [each for each in waits if each > 0.2]
+    assert sum(held) > took / 4, (held, took)
+    assert len(held) > 1 or took < 2, f"it waited for the whole backlog: {held}"
 
 
 @test

@@ -50,8 +50,6 @@ class Index {
   bool CatchUp();
   // The number of keys that CatchUp has yet to look at; during a walk, an estimate above 0.
   uint64_t backlog() const;
-  // Makes all pending keys owed, also those that were written under a pin.
-  void OwePending() { owed_keys = pending(); }
   // Whether the walk may yet find keys for it.
   bool is_walked() const { return walk_begin_.has_value(); }
   // The keys that the walk has seen since it joined. REQUIRES: is_walked().
@@ -102,6 +100,8 @@ class Index {
   uint64_t least_awaited_backlog = 0;
   // Until when new searches wait, so that a transaction or other clients get their turn.
   int64_t reserved_until_ms = 0;
+  // Until when writers wait along with a search for an older backlog.
+  int64_t holds_writers_until_ms = 0;
   // Until when a follower doesn't ask again for cold keys that changed while they were loaded.
   int64_t loads_rest_until_ms = 0;
 
