@@ -44,7 +44,14 @@ void Bystanders::Connect(raft::NodeId node) {
   if (stopped_ || asked_.size() >= kMostBystanderRequests) return;
   std::vector<Asked> pipeline;
   const uint64_t count = rng_.Chance(1, 3) ? 1 : 2 + rng_.Below(4);
-  while (pipeline.size() < count) pipeline.push_back(Draw(/*is_alone=*/count == 1));
+  while (pipeline.size() < count) {
+    Asked next = Draw(/*is_alone=*/count == 1);
+    // A replaced leader can't repeat a write over several partitions that a script may have passed.
+    if (next.is_script) {
+      for (Asked& earlier : pipeline) earlier.request.may_be_widened = false;
+    }
+    pipeline.push_back(std::move(next));
+  }
   Send(node, std::move(pipeline), /*goes_on=*/true);
 }
 
@@ -65,7 +72,10 @@ Bystanders::Asked Bystanders::Draw(bool is_alone) {
       return Make(Kind::kAppend, {append, push}, element);
     case 1: {
       const bool pauses = rng_.Chance(1, 2);
-      return Make(Kind::kAppend, {ScriptOf({append, push}, {list_, queue_}, pauses)}, element);
+      const Command script = ScriptOf({append, push}, {list_, queue_}, pauses);
+      Asked asked = Make(Kind::kAppend, {script}, element);
+      asked.is_script = true;
+      return asked;
     }
     case 2:
     case 3:

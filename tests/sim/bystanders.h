@@ -54,6 +54,7 @@ class Bystanders {
     raft::NodeId next_at = raft::kNoNode;  // where its connection goes on, if it does
     size_t first = 0;                      // the first request of its pipeline
     size_t end = 0;                        // the one behind the last
+    bool is_script = false;
     bool is_answered = false;
     resp::Reply reply = {};
   };
