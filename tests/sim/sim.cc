@@ -144,7 +144,7 @@ constexpr MutantRow kMutants[] = {
     {&kGroups, "aborted-note-counts", Mutant::kAbortedNoteCounts, 82},
     {&kGroups, "member-not-noted", Mutant::kMemberNotNoted, 21},
     {&kGroups, "term-not-compared", Mutant::kTermNotCompared, 2},
-    {&kGroups, "bytes-not-compared", Mutant::kBytesNotCompared, 1200},
+    {&kGroups, "bytes-not-compared", Mutant::kBytesNotCompared, 3175},
     {&kGroups, "untold-is-undone", Mutant::kUntoldIsUndone, 15},
     {&kGroups, "undone-refused", Mutant::kUndoneRefused, 2},
     {&kGroups, "undone-out-of-order", Mutant::kUndoneOutOfOrder, 6},
