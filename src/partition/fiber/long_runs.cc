@@ -55,6 +55,7 @@ bool LongRuns::IsAwaited() const { return partition_->queue().Awaits(awaited::Fi
 
 bool LongRuns::MustWait(const Origin& origin) const {
   if (suspended()) return runs_alone() && !run_->busy;
+  if (turns_.IsOverdue(origin)) return false;
   // What has waited for the end of a run goes first.
   return turns_.kept_until_ns() != 0 ? !turns_.IsKeptFor(origin) : IsAwaited();
 }

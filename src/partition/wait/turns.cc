@@ -24,6 +24,12 @@ void Turns::BeginTurn(Whose whose, int64_t until_ns) {
   waits_elsewhere_.reset();
 }
 
+bool Turns::IsOverdue(const Origin& origin) const {
+  if (!origin.is_multi_partition) return false;
+  const auto call = called_.find(ClientOf(origin.place));
+  return call != called_.end() && call->second.kept_ns == kLongestTurnNs;
+}
+
 bool Turns::GoesOn(int64_t now_ns, bool has_latch_of_turn) {
   if (kept_until_ns_ == 0) return false;
   if (whose_ == Whose::kSteps && has_latch_of_turn && now_ns < credit_until_ns_) return true;

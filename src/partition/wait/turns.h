@@ -9,6 +9,10 @@
 // partition's last long run, from its end. So a partition with long scripts outwaits one with short
 // scripts, and never the other way round.
 //
+// Requests that need the same partitions can give way to each other for ever while nothing runs. So
+// one whose turn has grown to the longest is *overdue*, and takes the partition whenever it is
+// free.
+//
 // Only the thread that holds the partition's core lock.
 #pragma once
 
@@ -33,6 +37,7 @@ class Turns {
     return whose_ == Whose::kRequest && origin.is_multi_partition &&
            expected_ == ClientOf(origin.place);
   }
+  bool IsOverdue(const Origin& origin) const;
   void EndTurn() { kept_until_ns_ = 0; }
   // Ends the turn if its time is over. Returns whether it goes on. `has_latch_of_turn`: there is a
   // latch that was granted before kept_until_ns().

@@ -46,6 +46,20 @@ TEST_CASE("a request gives up its own turn only, and one that came leaves nothin
   CHECK(CallWide(&turns) == 0);
 }
 
+TEST_CASE("a request that has given way again and again is overdue, until it has come") {
+  Turns turns;
+  for (int call = 0; call < 9; ++call) {
+    CHECK_FALSE(turns.IsOverdue(WideOf(1)));
+    CallWide(&turns);
+    turns.GiveWay(WideOf(1));
+  }
+  CHECK(turns.IsOverdue(WideOf(1)));
+  CHECK_FALSE(turns.IsOverdue({{0, 1, 0}, {}, /*is_multi_partition=*/false}));
+  CHECK_FALSE(turns.IsOverdue(WideOf(2)));
+  turns.NoteCame(WideOf(1));
+  CHECK_FALSE(turns.IsOverdue(WideOf(1)));
+}
+
 TEST_CASE("a late request is remembered while it is queued, and forgotten when it has gone") {
   constexpr int64_t kMuchLaterNs = 60'000'000'000;
   for (const bool is_queued : {true, false}) {
