@@ -38,6 +38,8 @@ async function requests(client) {
   isTrue(binary.equals(await client.call('GET', 'bytes', { buffers: true })));
   equal(await client.call('HSET', 'h', ['a', 1, 'b', 2n]), 2);
   equal([await client.call('HGETALL', 'h'), await client.plain('hgetall', 'h')], Array(2).fill(['a', '1', 'b', '2']));
+  equal(await client.call('ZADD', 'scores', 1.5, 'a'), 1);
+  equal(await client.plain('ZRANGE', 'scores', 0, -1, 'WITHSCORES'), ['a', '1.5']); // RESP3 would nest the pairs
   equal(await client.transaction([['INCR', 'n'], ['GET', 'n']], { once: 'b' }), [4, '4']);
   equal(await client.transaction([['INCR', 'n'], ['GET', 'n']], { once: 'b' }), [4, '4']);
   equal([await client.sequence('s'), await client.sequence('s', 10), await client.sequence('s')], [1, 2, 12]);

@@ -22,7 +22,8 @@ def install_node_modules() -> None:
             return
         if shutil.which("npm") is None:
             raise NotUsable("there is no npm")
-        command = ["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--omit=optional"]
+        # With the optional packages, since TypeScript's compiler for each platform is one.
+        command = ["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"]
         done = subprocess.run(command, cwd=HERE, capture_output=True, text=True, timeout=INSTALL_DEADLINE_S, check=False)
         if done.returncode != 0:
             raise NotUsable("npm ci failed:\n" + done.stderr)

@@ -8,7 +8,8 @@ const { otherPort, port, restart, run, waitFor, withAcl } = require('./common');
 
 const session = require('express-session');
 const redis = require('redis');
-const { RedisStore } = require(process.argv[2]);
+
+let RedisStore; // of an ES module, which Debian 12's Node.js 18 can't require
 
 async function connect(to) {
   const client = redis.createClient(nodeRedisOptions(to));
@@ -135,6 +136,7 @@ async function refusals(client) {
 }
 
 run(async () => {
+  ({ RedisStore } = await import(process.argv[2]));
   await flushAll();
   const clients = [await connect(port), await connect(otherPort || port)];
   await refusals(clients[0]);

@@ -16,7 +16,9 @@ export interface ClientOptions
     | 'maxRetriesPerRequest'
     | 'path'
     | 'port'
+    | 'protocol'
     | 'reconnectOnError'
+    | 'replyMapping'
     | 'retryStrategy'
   > {
   /** How long a call goes on trying: 20000. */

@@ -74,7 +74,8 @@ class Connection {
       ...(username || password ? [['AUTH', ...(username ? [username] : []), password ?? '']] : []),
       ...(db ? [['SELECT', db]] : []),
     ];
-    this.#redis = new Redis({ ...others, ...NO_RETRIES, stringNumbers: true });
+    // RESP3, the default of ioredis, gives replies other shapes, and its HELLO would come before the AUTH.
+    this.#redis = new Redis({ ...others, ...NO_RETRIES, protocol: 2, stringNumbers: true });
     this.ended = new Promise((resolve) => this.#redis.once('end', resolve));
   }
 
