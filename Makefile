@@ -59,10 +59,13 @@ endif
 # --- Compiler and flags ------------------------------------------------------------------------
 
 # g++ makes the release; the sanitizers and libFuzzer are clang's, whose runtimes see more.
-ifeq ($(MODE),release)
+ifeq ($(MODE)-$(filter deb,$(MAKECMDGOALS)),release-deb)
+  # A package runs with the system's libstdc++, which is too old for what a newer g++ in PATH makes.
+  export COMPILER ?= /usr/bin/g++
+else ifeq ($(MODE),release)
   COMPILER ?= g++
 else
-  COMPILER ?= clang++
+  COMPILER ?= clang++-19
 endif
 CCACHE := $(shell command -v ccache 2>/dev/null)
 LINKER := $(if $(shell command -v ld.lld 2>/dev/null),-fuse-ld=lld,$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
@@ -100,10 +103,11 @@ COLLECT_ample := --param=ggc-min-heapsize=1000000
 COLLECT_short := --param=ggc-min-expand=30
 COLLECT := $(if $(IS_GCC),$(COLLECT_$(shell utils/build-jobs --memory)))
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
-# g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651).
-NOT_WARNED := $(if $(IS_GCC),-Wno-restrict)
+# g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651), and g++ 16 that an
+# empty table of Debian 12's Abseil frees its static placeholder, which that table's destructor rules out.
+NOT_WARNED := $(if $(IS_GCC),-Wno-restrict -Wno-free-nonheap-object)
 GENERATED := $(BUILD)/generated
-CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL$(if $(QUICK), -DHOLDFAST_QUICK)
+CPPFLAGS := -Isrc -iquote . -isystem deps/include -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL$(if $(QUICK), -DHOLDFAST_QUICK)
 # Line tables: enough for a backtrace and a profile, and a fifth less time to build.
 DEBUG_FLAGS ?= $(if $(QUICK),-g0,-g1)
 # Of the two builds that make a tuned server. Counters of several threads don't quite add up, and
@@ -118,7 +122,7 @@ HARDEN_release := $(FORTIFY) -fstack-protector-strong -Wformat -Werror=format-se
 HARDEN_LINK_release := -Wl,-z,relro,-z,now
 # Warnings and hardening would take a tenth of a quick build's time.
 CAUTION := $(if $(QUICK),-w,$(HARDEN_$(MODE)))
-CXXFLAGS := -std=c++20 $(OPTIMIZE) $(CAUTION) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
+CXXFLAGS := -std=c++23 $(OPTIMIZE) $(CAUTION) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
             $(SANITIZE)$(PASS_$(TUNING_PASS))
 LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
 # LevelDB is linked statically, too, for src/storage/store/level_checksum.h and level_table.h.
@@ -176,7 +180,7 @@ LINEAR := $(O)/linear $(O)/linear-tests
 MODEL_SOURCES := $(wildcard tests/model/*.cc)
 MODEL := $(O)/model
 # Preloaded into servers by tests, also into those built for a sanitizer.
-CC_OF_RELEASE := $(patsubst %g++,%gcc,$(COMPILER:clang++=clang))
+CC_OF_RELEASE := $(subst g++,gcc,$(subst clang++,clang,$(COMPILER)))
 SHIM := build/release/shim.so
 IS_RELEASE := $(filter release,$(MODE))
 REPLAYS := $(FUZZERS:%=$(O)/replay-%)
@@ -271,7 +275,7 @@ $(O)/load: $(call objects,tests/bench/load.cc) $(LIBRARY)
 $(SHIM): tests/torture/shim.c | $(O)/tools.txt
 	@mkdir -p $(@D)
 	@echo "cc   $<"
-	@$(CC_OF_RELEASE) -O2 -g -Wall -Wextra -Werror -shared -fPIC -pthread -o $@ $< -ldl
+	@$(CC_OF_RELEASE) -std=gnu2x -O2 -g -Wall -Wextra -Werror -shared -fPIC -pthread -o $@ $< -ldl
 
 $(O)/replay-%: $(O)/obj/tests/fuzz/%_fuzz.o $(O)/obj/tests/fuzz/replay_main.o $(LIBRARY)
 	$(link)
@@ -517,7 +521,7 @@ clean:
 # For utils/lint and editors.
 print-flags:
 	@$(MAKE) -s $(MESSAGES) >&2
-	@echo '$(CPPFLAGS) -std=c++20 $(WARNINGS) -pthread'
+	@echo '$(CPPFLAGS) -std=c++23 $(WARNINGS) -pthread'
 
 help:
 	@echo 'make              build/holdfast'

@@ -4,6 +4,7 @@
 // A varint is LEB128: seven bits a byte, low bits first, at most ten bytes.
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <cstring>
 #include <string>
@@ -17,12 +18,12 @@ inline void AppendFixed16BE(std::string* out, uint16_t v) {
 }
 
 inline void AppendFixed32BE(std::string* out, uint32_t v) {
-  v = __builtin_bswap32(v);
+  v = std::byteswap(v);
   out->append(reinterpret_cast<const char*>(&v), sizeof v);
 }
 
 inline void AppendFixed64BE(std::string* out, uint64_t v) {
-  v = __builtin_bswap64(v);
+  v = std::byteswap(v);
   out->append(reinterpret_cast<const char*>(&v), sizeof v);
 }
 
@@ -42,13 +43,13 @@ inline uint16_t LoadFixed16BE(const char* p) {
 inline uint32_t LoadFixed32BE(const char* p) {
   uint32_t v;
   std::memcpy(&v, p, sizeof v);
-  return __builtin_bswap32(v);
+  return std::byteswap(v);
 }
 
 inline uint64_t LoadFixed64BE(const char* p) {
   uint64_t v;
   std::memcpy(&v, p, sizeof v);
-  return __builtin_bswap64(v);
+  return std::byteswap(v);
 }
 
 inline uint32_t LoadFixed32(const char* p) {

@@ -44,7 +44,7 @@ def cores_are_those_that_the_process_may_use():
 def a_fiber_is_entered_again_with_fortify_source():
     folder = temp_dir()
     (folder / "runs.cc").write_text(TWO_RUNS)
-    flags = ["-std=c++20", "-O1", "-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=2", "-pthread", f"-I{ROOT}/src"]
+    flags = ["-std=c++23", "-O1", "-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=2", "-pthread", f"-I{ROOT}/src"]
     output("g++", *flags, folder / "runs.cc", "-o", folder / "runs")
     output(folder / "runs")
 

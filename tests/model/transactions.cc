@@ -7,7 +7,7 @@
 //
 // To build it, in the root of the repository:
 //
-//   g++ -std=c++20 -O2 -Isrc -o transactions tests/model/*.cc src/base/{check,numbers}.cc
+//   g++ -std=c++23 -O2 -Isrc -o transactions tests/model/*.cc src/base/{check,numbers}.cc
 //
 // The exit code is 0 when the protocol holds and every mutant is caught. With a mutant on the
 // command line it is 1 when that is caught.

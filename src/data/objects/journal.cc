@@ -80,6 +80,11 @@ void Journal::ForEach(
   for (uint64_t number = 1; number <= edits_; ++number) visit(JournalElement(number), {});
 }
 
+// Not in the header: inlined there, gcc 16 warns that the destructor reads an uninitialized
+// `base_`.
+JournalChange::JournalChange(const ValueType& type, const Journal* journal)
+    : type_(type), journal_(journal) {}
+
 void JournalChange::Replace(std::string base) {
   base_ = std::move(base);
   edits_.clear();

@@ -81,7 +81,7 @@ class JournalChange {
   };
 
   // `journal` must stay unchanged while this is used; nullptr: the key is missing.
-  JournalChange(const ValueType& type, const Journal* journal) : type_(type), journal_(journal) {}
+  JournalChange(const ValueType& type, const Journal* journal);
 
   bool empty() const { return !base_.has_value() && edits_.empty(); }
   void Replace(std::string base);

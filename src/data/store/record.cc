@@ -1,6 +1,7 @@
 #include "data/store/record.h"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <cstdlib>
 #include <cstring>
@@ -29,8 +30,8 @@ enum MetaFlags : uint8_t {
 }  // namespace
 
 char* PutMetaKeyPrefix(char* at, uint16_t slot, uint32_t database) {
-  const uint16_t slot_bytes = __builtin_bswap16(slot);
-  const uint32_t database_bytes = __builtin_bswap32(database);
+  const uint16_t slot_bytes = std::byteswap(slot);
+  const uint32_t database_bytes = std::byteswap(database);
   at[0] = 'm';
   std::memcpy(at + 1, &slot_bytes, sizeof slot_bytes);
   std::memcpy(at + 3, &database_bytes, sizeof database_bytes);
@@ -60,7 +61,7 @@ constexpr size_t kGenerationPrefix = kMetaKeyPrefix + 8;
 void AppendGeneration(std::string* out, char type, uint16_t slot, uint32_t database,
                       uint64_t generation) {
   char bytes[kGenerationPrefix];
-  const uint64_t generation_bytes = __builtin_bswap64(generation);
+  const uint64_t generation_bytes = std::byteswap(generation);
   std::memcpy(PutMetaKeyPrefix(bytes, slot, database), &generation_bytes, sizeof generation_bytes);
   bytes[0] = type;
   out->append(bytes, sizeof bytes);

@@ -131,7 +131,7 @@ class Canonicalizer {
   T& Get(simdjson::simdjson_result<T>& result) const {
     if (result.error() != simdjson::SUCCESS) Fail(Describe(result.error()));
     T&& value = std::move(result).value_unsafe();  // moves nothing; the other overload is const
-    return value;
+    return static_cast<T&>(value);
   }
   template <typename T>
   T Get(simdjson::simdjson_result<T>&& result) const {

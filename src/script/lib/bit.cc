@@ -71,7 +71,7 @@ int BitRotateLeft(lua_State* lua) { return ShiftBits(lua, std::rotl<uint32_t>); 
 
 int BitRotateRight(lua_State* lua) { return ShiftBits(lua, std::rotr<uint32_t>); }
 
-int BitSwap(lua_State* lua) { return ReturnBits(lua, __builtin_bswap32(BitArgument(lua, 1))); }
+int BitSwap(lua_State* lua) { return ReturnBits(lua, std::byteswap(BitArgument(lua, 1))); }
 
 // The lowest digits, as many as the second argument says; in upper case when that is negative.
 int BitTohex(lua_State* lua) {

@@ -104,7 +104,7 @@ class Bench final : public engine::PartitionHost {
 
   // The bytes of the reply; empty when the request is blocked. Its place is last_address() then.
   std::string RunRaw(const std::vector<std::string_view>& args) {
-    const engine::Command command = FindCommand(args);
+    const engine::Command command = CommandOfRequest(args);
     std::string bytes;
     if (!engine::ArityFits(command, args.size())) {
       return "-ERR wrong number of arguments for '" + engine::FullName(command) + "' command\r\n";
@@ -124,7 +124,7 @@ class Bench final : public engine::PartitionHost {
   std::vector<std::string> Transaction(const std::vector<std::vector<std::string_view>>& lines) {
     std::vector<engine::Request> requests;
     for (const auto& line : lines) {
-      commands_.push_back(std::make_unique<engine::Command>(FindCommand(line)));
+      commands_.push_back(std::make_unique<engine::Command>(CommandOfRequest(line)));
       requests.push_back({commands_.back().get(), line, db});
     }
     std::vector<std::string> replies;
@@ -140,7 +140,7 @@ class Bench final : public engine::PartitionHost {
   // A request of another node's client, which waits as long as it has to.
   void Forward(std::string_view line) {
     const std::vector<std::string_view> args = Words(line);
-    const engine::Command command = FindCommand(args);
+    const engine::Command command = CommandOfRequest(args);
     const engine::Request request{&command, args, db};
     const engine::Origin origin{{0, 77, 0}, "10.0.0.1"};
     engine::Admission admission = partition_->Admit(origin, {&request, 1}, /*passes_script=*/false);
@@ -254,7 +254,7 @@ class Bench final : public engine::PartitionHost {
     }
     return words;
   }
-  static engine::Command FindCommand(const std::vector<std::string_view>& args) {
+  static engine::Command CommandOfRequest(const std::vector<std::string_view>& args) {
     const engine::Command* row = Table().Find(args[0]);
     if (row != nullptr && !row->subcommands.empty() && args.size() > 1) {
       row = Table().FindSubcommand(*row, args[1]);
