@@ -10,7 +10,7 @@ import socket
 import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, NamedTuple, Optional, Union
+from typing import Any, NamedTuple
 
 import redis
 
@@ -49,7 +49,7 @@ LONGEST_KEEP_S = 366 * 24 * 3600.0
 KEEP_MARGIN_S = 60.0
 
 
-def addresses_of(nodes: Union[str, Iterable[str], None]) -> list[Address]:
+def addresses_of(nodes: str | Iterable[str] | None) -> list[Address]:
     if nodes is None:
         nodes = os.environ.get("HOLDFAST_NODES", "localhost:6379")
     addresses = [_address(node) for node in (nodes.replace(",", " ").split() if isinstance(nodes, str) else nodes)]
@@ -109,7 +109,7 @@ class Limits(NamedTuple):
 class Once:
     """The id of a request, and for how long the server keeps its reply."""
 
-    def __init__(self, given: Optional[str], keep_s: Optional[float], limits: Limits) -> None:
+    def __init__(self, given: str | None, keep_s: float | None, limits: Limits) -> None:
         self.id = given or secrets.token_hex(16)
         self._is_demanded = bool(given) or keep_s is not None
         if keep_s is None:
@@ -131,7 +131,7 @@ class Rotation:
 
     def __init__(self, count: int) -> None:
         self.at = random.randrange(count)
-        self.unanswered_since_s: Optional[float] = None  # of the attempts there that were cancelled in a row
+        self.unanswered_since_s: float | None = None  # of the attempts there that were cancelled in a row
         self._count = count
         self._lock = threading.Lock()
 
@@ -146,18 +146,18 @@ class Rotation:
 class Attempts:
     """The attempts of one request. Without `repeats` they go on only while it is surely not done."""
 
-    def __init__(self, rotation: Rotation, limits: Limits, once: Optional[Once], repeats: bool) -> None:
+    def __init__(self, rotation: Rotation, limits: Limits, once: Once | None, repeats: bool) -> None:
         self._rotation = rotation
         self._limits = limits
         self._once = once
         self._repeats = repeats
         self._deadline_s = time.monotonic() + limits.timeout_s + limits.waits_s
         self._pause_s = FIRST_PAUSE_S
-        self._last: Optional[Exception] = None
+        self._last: Exception | None = None
         self._at = 0
         # By both clocks, since the monotonic one stands still while the machine sleeps.
         self._began = (0.0, 0.0)
-        self._in_doubt_since: Optional[tuple[float, float]] = None
+        self._in_doubt_since: tuple[float, float] | None = None
 
     @property
     def is_late(self) -> bool:
@@ -207,7 +207,7 @@ class Attempts:
         if time.monotonic() - since_s >= self._limits.answer_s:
             self._rotation.leave(self._at)
 
-    def end(self, why: Optional[str] = None) -> HoldfastError:
+    def end(self, why: str | None = None) -> HoldfastError:
         """What the request ends with if there is no further attempt."""
         if self._in_doubt_since is None:
             return NotDone(f"no node could do it in time: {why or self._last}")

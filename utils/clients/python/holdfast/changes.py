@@ -1,7 +1,7 @@
 """Keys whose changes are read by others, each one and in order."""
 
 from collections.abc import Iterator
-from typing import Any, NamedTuple, Optional, Union
+from typing import Any, NamedTuple
 
 from .client import Client
 from .commands import Argument
@@ -22,7 +22,7 @@ class Change(NamedTuple):
     value: Any  # None: the key was deleted
 
 
-def _text(value: Union[str, bytes]) -> str:
+def _text(value: str | bytes) -> str:
     return value.decode() if isinstance(value, bytes) else value
 
 
@@ -33,19 +33,19 @@ class ChangeLog:
     have to be in one partition, which is so by default.
     """
 
-    def __init__(self, name: str, *, keep: int = 100_000, client: Optional[Client] = None) -> None:
+    def __init__(self, name: str, *, keep: int = 100_000, client: Client | None = None) -> None:
         self.name = name
         self.client = client or Client()
         self._keep = keep
 
-    def set(self, key: str, value: Argument, *, held: Optional[Held] = None) -> str:
+    def set(self, key: str, value: Argument, *, held: Held | None = None) -> str:
         """Sets a key, only while the lock is held if one is given. Returns the change's id."""
         return self._write(("SET", key, value), ("key", key, "value", value), held)
 
-    def delete(self, key: str, *, held: Optional[Held] = None) -> str:
+    def delete(self, key: str, *, held: Held | None = None) -> str:
         return self._write(("DEL", key), ("key", key), held)
 
-    def _write(self, change: tuple[Argument, ...], entry: tuple[Argument, ...], held: Optional[Held]) -> str:
+    def _write(self, change: tuple[Argument, ...], entry: tuple[Argument, ...], held: Held | None) -> str:
         add = ("XADD", self.name, "MAXLEN", "~", self._keep, "*", *entry)
         return _text((held or self.client).transaction(change, add)[1])
 
@@ -61,7 +61,7 @@ class ChangeLog:
         info = self.client.plain("XINFO STREAM", self.name)
         return info["entries-added"] == info["length"]
 
-    def read(self, since: str = START, *, wait_s: Optional[float] = None) -> Iterator[Change]:
+    def read(self, since: str = START, *, wait_s: float | None = None) -> Iterator[Change]:
         """The changes behind an id, then those that come; ends after `wait_s` without one."""
         slice_s = 60.0 if wait_s is None else wait_s
         while True:

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Optional, Union
+from typing import Any
 
 import redis
 
@@ -24,7 +24,7 @@ class Client:
 
     def __init__(
         self,
-        nodes: Union[str, Iterable[str], None] = None,
+        nodes: str | Iterable[str] | None = None,
         *,
         timeout_s: float = 20.0,
         answer_s: float = 5.0,
@@ -39,7 +39,7 @@ class Client:
         self._closings = 0
 
     def __call__(
-        self, *command: Argument, once: Optional[str] = None, keep_s: Optional[float] = None, waits_s: float = 0.0
+        self, *command: Argument, once: str | None = None, keep_s: float | None = None, waits_s: float = 0.0
     ) -> Any:
         """Does a command on keys once, and returns its reply.
 
@@ -60,9 +60,9 @@ class Client:
     def transaction(
         self,
         *commands: Iterable[Argument],
-        once: Optional[str] = None,
-        keep_s: Optional[float] = None,
-        if_revisions: Optional[Mapping[Any, int]] = None,
+        once: str | None = None,
+        keep_s: float | None = None,
+        if_revisions: Mapping[Any, int] | None = None,
     ) -> list[Any]:
         """Does the commands in one step, once, and returns their replies.
 
@@ -76,10 +76,10 @@ class Client:
         self,
         guards: Sequence[Command],
         commands: Iterable[Iterable[Argument]],
-        limits: Optional[Limits] = None,
+        limits: Limits | None = None,
         *,
-        once: Optional[str] = None,
-        keep_s: Optional[float] = None,
+        once: str | None = None,
+        keep_s: float | None = None,
     ) -> list[Any]:
         transaction = Transaction(guards, commands)
 
@@ -115,9 +115,9 @@ class Client:
         request: Callable[[redis.Redis], Any],
         waits_s: float = 0.0,
         *,
-        once: Optional[str] = None,
-        timeout_s: Optional[float] = None,
-        answer_s: Optional[float] = None,
+        once: str | None = None,
+        timeout_s: float | None = None,
+        answer_s: float | None = None,
         repeats: bool = True,
     ) -> Any:
         """Makes a request until there is an answer. Without `repeats`, only for as long as it is surely not done."""
@@ -129,7 +129,7 @@ class Client:
         return self._attempt(request, limits, Once(once, None, limits) if once else None, repeats)
 
     def _attempt(
-        self, request: Callable[[redis.Redis], Any], limits: Limits, once: Optional[Once] = None, repeats: bool = True
+        self, request: Callable[[redis.Redis], Any], limits: Limits, once: Once | None = None, repeats: bool = True
     ) -> Any:
         attempts = Attempts(self._rotation, limits, once, repeats)
         is_closed = self._closed_from_now()

@@ -4,16 +4,16 @@ import contextlib
 import datetime
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Optional, Union
+from typing import Any
 
 import redis
 
 from .errors import Changed, CommandFailed, first_word
 
-Argument = Union[str, bytes, int, float]
+Argument = str | bytes | int | float
 Command = tuple[Argument, ...]
-Name = Union[str, bytes]
-Time = Union[datetime.datetime, float]  # a number is a Unix time in seconds
+Name = str | bytes
+Time = datetime.datetime | float  # a number is a Unix time in seconds
 Shapes = Mapping[Any, Callable[..., Any]]  # redis-py's callbacks, by the names of commands
 
 # These would change a connection that later calls use.
@@ -98,7 +98,7 @@ class Transaction:
         return replies
 
 
-def revision_guards(if_revisions: Optional[Mapping[Any, int]]) -> list[Command]:
+def revision_guards(if_revisions: Mapping[Any, int] | None) -> list[Command]:
     return [("IFREV", *(word for pair in if_revisions.items() for word in pair))] if if_revisions else []
 
 

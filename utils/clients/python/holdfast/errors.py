@@ -2,7 +2,7 @@
 
 import functools
 import re
-from typing import Any, Optional
+from typing import Any
 
 import redis
 
@@ -32,7 +32,7 @@ class Unknown(HoldfastError):
     `once` is None if nothing can settle it: in a database in memory, or when its reply is no longer kept.
     """
 
-    def __init__(self, message: str, once: Optional[str] = None) -> None:
+    def __init__(self, message: str, once: str | None = None) -> None:
         super().__init__(message)
         self.once = once
 

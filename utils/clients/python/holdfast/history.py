@@ -4,7 +4,7 @@ import itertools
 import threading
 import time
 from collections.abc import Iterable, Iterator, MutableMapping
-from typing import Any, Literal, NamedTuple, Optional, Union
+from typing import Any, Literal, NamedTuple
 
 import redis
 
@@ -13,7 +13,7 @@ from .client import Client
 from .commands import Argument, Name, Time, unix_ms
 from .errors import HoldfastError, first_word
 
-Start = Union[int, tuple[str, Argument]]  # a cursor, or the words of CHANGES for another place
+Start = int | tuple[str, Argument]  # a cursor, or the words of CHANGES for another place
 
 NO_PAST = "this history keeps only the order of names"
 
@@ -35,7 +35,7 @@ class Entry(NamedTuple):
     created: int  # the revision of its creation
     version: int
     expired: bool = False
-    previous: Optional["Entry"] = None  # if that was asked for, and there was such a key
+    previous: "Entry | None" = None  # if that was asked for, and there was such a key
 
 
 class Page(NamedTuple):
@@ -72,12 +72,12 @@ class History:
     page_size: how many keys or changes one request asks for.
     """
 
-    def __init__(self, prefix: Name, *, page_size: int = 1000, client: Optional[Client] = None) -> None:
+    def __init__(self, prefix: Name, *, page_size: int = 1000, client: Client | None = None) -> None:
         self.prefix = prefix
         self.client = client or Client()
         self._page_size = page_size
 
-    def keep(self, ms: int, *, most_bytes: Optional[int] = None) -> None:
+    def keep(self, ms: int, *, most_bytes: int | None = None) -> None:
         """Makes the history, or changes for how long it remembers. Needs the right to HISTORY KEEP."""
         self.client.plain("HISTORY", "KEEP", self.prefix, ms, *_options(BYTES=most_bytes))
 
@@ -86,7 +86,7 @@ class History:
         return int(self.client.plain("REVISION", self.prefix))
 
     def page(
-        self, limit: int, *, start: Optional[Name] = None, end: Optional[Name] = None, revision: Optional[int] = None
+        self, limit: int, *, start: Name | None = None, end: Name | None = None, revision: int | None = None
     ) -> Page:
         """Keys from `start` on and before `end`. For the next page give `next` and `revision` of this one."""
         if limit < 1:
@@ -98,13 +98,13 @@ class History:
         return Page(newest if revision is None else revision, entries, following)
 
     def pages(
-        self, *, start: Optional[Name] = None, end: Optional[Name] = None, revision: Optional[int] = None
+        self, *, start: Name | None = None, end: Name | None = None, revision: int | None = None
     ) -> Iterator[Page]:
         """All pages, as of one moment; at least one. Of a history without a past, each is as of its own moment."""
         return self._pages(start, end, revision, needs_past=revision is not None)
 
     def _pages(
-        self, start: Optional[Name], end: Optional[Name], revision: Optional[int], *, needs_past: bool
+        self, start: Name | None, end: Name | None, revision: int | None, *, needs_past: bool
     ) -> Iterator[Page]:
         has_past = True
         while True:
@@ -120,7 +120,7 @@ class History:
                 return
             start, revision = page.next, page.revision if has_past else None
 
-    def changes(self, after: Optional[int] = None, *, previous: bool = False) -> Iterator[Update]:
+    def changes(self, after: int | None = None, *, previous: bool = False) -> Iterator[Update]:
         """What has changed behind a revision until now, or Gone. Without one: all that is kept."""
         cursor, newest = after or 0, self.revision()
         # Whether a cursor above the newest revision is of another history is for the server to say.
@@ -140,11 +140,11 @@ class History:
 
     def follow(
         self,
-        after: Union[int, Literal["now"], None] = None,
+        after: int | Literal["now"] | None = None,
         *,
-        since: Optional[Time] = None,
+        since: Time | None = None,
         previous: bool = False,
-        wait_s: Optional[float] = None,
+        wait_s: float | None = None,
     ) -> Iterator[Update]:
         """All keys as a `reset`, then each change once and in order; ends after `wait_s` without one.
 
@@ -158,7 +158,7 @@ class History:
             return self._follow(self._changes(("AFTER", "NOW"), previous)[0], previous, wait_s)
         return self._follow(after if since is None else ("SINCE", int(unix_ms(since))), previous, wait_s)
 
-    def _follow(self, cursor: Optional[Start], previous: bool, wait_s: Optional[float]) -> Iterator[Update]:
+    def _follow(self, cursor: Start | None, previous: bool, wait_s: float | None) -> Iterator[Update]:
         was_answered = False
         heard_s = time.monotonic()
         while True:
@@ -188,7 +188,7 @@ class History:
         revision = pages[0].revision
         return revision, [Update(revision, [entry for page in pages for entry in page.entries], reset=True)]
 
-    def _changes(self, start: Start, previous: bool, block_ms: Optional[int] = None) -> tuple[int, list[Update]]:
+    def _changes(self, start: Start, previous: bool, block_ms: int | None = None) -> tuple[int, list[Update]]:
         options = [*(start if isinstance(start, tuple) else ("AFTER", start)), *_options(LIMIT=self._page_size, BLOCK=block_ms)]
         cursor, changes = self._read("CHANGES", self.prefix, *options, *(["PREV"] if previous else []))
         by_revision = itertools.groupby((_changed(*change) for change in changes), lambda entry: entry.revision)
@@ -203,7 +203,7 @@ class History:
             raise Gone(str(error)) from error
 
 
-def _options(**options: Optional[Argument]) -> list[Argument]:
+def _options(**options: Argument | None) -> list[Argument]:
     return [word for name, value in options.items() if value is not None for word in (name, value)]
 
 
@@ -217,7 +217,7 @@ class Cache:
     def __init__(self, history: History) -> None:
         self._history = history
         self._values: dict[Any, Any] = {}
-        self._cursor: Optional[int] = None
+        self._cursor: int | None = None
         self._asked_s = float("-inf")  # the copy has all that was acknowledged before
         self._lock = threading.Lock()
         self._encoder = history.client.encoder()

@@ -4,7 +4,7 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, Optional
+from typing import Any
 
 import redis
 
@@ -80,16 +80,16 @@ class Queue:
     lease_ms: how soon another worker gets a job after this process has died.
     """
 
-    def __init__(self, name: str, *, lease_ms: int = 30_000, client: Optional[Client] = None) -> None:
+    def __init__(self, name: str, *, lease_ms: int = 30_000, client: Client | None = None) -> None:
         self.name = name
         self.client = client or Client()
         self._lease_ms = lease_ms
 
-    def add(self, job: Name, *, delay_s: float = 0.0, at: Optional[Time] = None) -> bool:
+    def add(self, job: Name, *, delay_s: float = 0.0, at: Time | None = None) -> bool:
         """Adds a job, due now or later. False: the queue has a job of this name, which stays as it is."""
         return bool(self.client("ZADD", self.name, "NX", due_ms(delay_s, at), job))
 
-    def take(self, wait_s: float = 0.0) -> Optional[Job]:
+    def take(self, wait_s: float = 0.0) -> Job | None:
         """Leases the job that is due first. None: none has become due within this time."""
         deadline = time.monotonic() + wait_s
         is_closed = self.client._closed_from_now()
@@ -102,7 +102,7 @@ class Queue:
             if time.monotonic() >= deadline or is_closed():
                 return None
 
-    def work(self, handler: Callable[[Job], object], *, retry_s: float = 10.0, stop: Optional[threading.Event] = None) -> None:
+    def work(self, handler: Callable[[Job], object], *, retry_s: float = 10.0, stop: threading.Event | None = None) -> None:
         """Calls `handler` for one job after the other, until `stop` is set or the client is closed.
 
         A job is done when the handler returns, unless that has called `done` or `retry` itself. If it raises, the error

@@ -11,7 +11,7 @@ import time
 import traceback
 from collections.abc import Iterator
 from types import FrameType
-from typing import Any, Generic, NamedTuple, Optional, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 import redis
 
@@ -80,7 +80,7 @@ class Claim:
         self._was_granted = True
         return time.monotonic() - self._sent_s >= self.lease_ms / 3000
 
-    def grant(self, token: Optional[int]) -> None:
+    def grant(self, token: int | None) -> None:
         """Takes the reply to the last attempt. The lease lasts at least its full length from when that was sent."""
         if token is None or self.token not in (0, token):
             self.is_lost = True
@@ -109,7 +109,7 @@ class Claim:
 
 
 class Block(NamedTuple):
-    frame: Optional[FrameType]  # of the function with the `with`
+    frame: FrameType | None  # of the function with the `with`
     runner: object  # its task or thread
 
 
@@ -137,7 +137,7 @@ class LockBase(Generic[HeldT]):
             self._entered.insert(0, (_calling_block(), held))
         return held
 
-    def _exit(self) -> Optional[HeldT]:
+    def _exit(self) -> HeldT | None:
         """What the block holds that is being left."""
         caller = _calling_block()
         with self._mutex:
@@ -158,14 +158,14 @@ def _calling_block() -> Block:
     return Block(sys._getframe(2).f_back, task or threading.get_ident())
 
 
-def identity_in(lock_info: Any) -> Optional[str]:
+def identity_in(lock_info: Any) -> str | None:
     if lock_info is None:
         return None
     owner = lock_info[1]
     return (owner.decode() if isinstance(owner, bytes) else str(owner)).rpartition("/")[0]
 
 
-def due_ms(delay_s: float, at: Optional[Time] = None) -> int:
+def due_ms(delay_s: float, at: Time | None = None) -> int:
     if at is None:
         return math.floor(time.time() * 1000) if delay_s <= 0 else math.ceil((time.time() + delay_s) * 1000)
     if delay_s != 0:

@@ -4,7 +4,7 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, Optional
+from typing import Any
 
 import redis
 
@@ -43,7 +43,7 @@ class Held:
         return self.transaction(command)[0]
 
     def transaction(
-        self, *commands: Iterable[Argument], once: Optional[str] = None, keep_s: Optional[float] = None
+        self, *commands: Iterable[Argument], once: str | None = None, keep_s: float | None = None
     ) -> list[Any]:
         """Does the commands in one step if the lock is still held."""
         try:
@@ -53,7 +53,7 @@ class Held:
             self._over.set()
             raise
 
-    def wait_lost(self, timeout_s: Optional[float] = None) -> bool:
+    def wait_lost(self, timeout_s: float | None = None) -> bool:
         """Waits until the lock is lost or given back; False when the time is up before."""
         deadline = None if timeout_s is None else time.monotonic() + timeout_s
         while not self.lost:
@@ -106,7 +106,7 @@ class Lock(LockBase[Held]):
         shared: bool = False,
         limit: int = 1,
         identity: str = "",
-        client: Optional[Client] = None,
+        client: Client | None = None,
     ) -> None:
         super().__init__(name, lease_ms, wait_s, shared, limit, identity)
         self.client = client or Client()
@@ -135,7 +135,7 @@ class Lock(LockBase[Held]):
             limits = self.client._limits(claim.next_wait_s())
         raise NotDone("the client is closed")
 
-    def holder(self) -> Optional[str]:
+    def holder(self) -> str | None:
         """The identity of who holds the lock; None when nobody does."""
         return identity_in(self.client.plain("LOCKINFO", self.name))
 

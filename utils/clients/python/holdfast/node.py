@@ -7,7 +7,7 @@ import math
 import threading
 import time
 from collections.abc import Callable, Mapping
-from typing import Any, Optional
+from typing import Any
 
 import redis
 from redis.backoff import NoBackoff
@@ -27,7 +27,7 @@ class Watch:
     """A connection on which a node is asked whether it is still there, for the long waits that began after it."""
 
     def __init__(self, connection: redis.Redis, interval_s: float) -> None:
-        self.failure: Optional[Exception] = None
+        self.failure: Exception | None = None
         self._connection = connection
         self._interval_s = interval_s
         self._answered_s = -math.inf
@@ -54,7 +54,7 @@ class Watch:
 class Patience:
     """For how long one attempt waits for replies."""
 
-    def __init__(self, limits: Limits, watch: Optional[Watch], is_closed: Callable[[], bool]) -> None:
+    def __init__(self, limits: Limits, watch: Watch | None, is_closed: Callable[[], bool]) -> None:
         self.limits = limits
         self._watch = watch
         self._is_closed = is_closed
@@ -118,7 +118,7 @@ class Node:
         self._unrepeating = self._pool()
         self.usual = self._pool(retry=options["retry"]) if "retry" in options else self._unrepeating
         self._own = self._patient_pool()
-        self._watch: Optional[Watch] = None
+        self._watch: Watch | None = None
         self._lock = threading.Lock()
 
     def _pool(self, **options: Any) -> redis.Redis:

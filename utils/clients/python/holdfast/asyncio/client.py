@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
-from typing import Any, Optional, Union
+from typing import Any
 
 import redis
 from redis.asyncio import Redis
@@ -22,7 +22,7 @@ class Client:
 
     def __init__(
         self,
-        nodes: Union[str, Iterable[str], None] = None,
+        nodes: str | Iterable[str] | None = None,
         *,
         timeout_s: float = 20.0,
         answer_s: float = 5.0,
@@ -36,13 +36,12 @@ class Client:
         self._nodes = [Node(address, answer_s, options, max_connections) for address in addresses_of(nodes)]
         self._rotation = Rotation(len(self._nodes))
         self._shapes = self._nodes[0].shapes
-        self._max_connections = max_connections
-        self._places: Optional[asyncio.Semaphore] = None  # made in the loop, as Python 3.9 needs it
+        self._places = asyncio.Semaphore(max_connections)
         self._may_multi = False  # a node has taken a MULTI of this user
         self.is_closed = False
 
     async def __call__(
-        self, *command: Argument, once: Optional[str] = None, keep_s: Optional[float] = None, waits_s: float = 0.0
+        self, *command: Argument, once: str | None = None, keep_s: float | None = None, waits_s: float = 0.0
     ) -> Any:
         """Does a command on keys once, and returns its reply."""
         words = unshaped(checked(command))
@@ -58,9 +57,9 @@ class Client:
     async def transaction(
         self,
         *commands: Iterable[Argument],
-        once: Optional[str] = None,
-        keep_s: Optional[float] = None,
-        if_revisions: Optional[Mapping[Any, int]] = None,
+        once: str | None = None,
+        keep_s: float | None = None,
+        if_revisions: Mapping[Any, int] | None = None,
     ) -> list[Any]:
         """Does the commands in one step, once, and returns their replies."""
         with raising_changed():
@@ -85,10 +84,10 @@ class Client:
         self,
         guards: Sequence[Command],
         commands: Iterable[Iterable[Argument]],
-        limits: Optional[Limits] = None,
+        limits: Limits | None = None,
         *,
-        once: Optional[str] = None,
-        keep_s: Optional[float] = None,
+        once: str | None = None,
+        keep_s: float | None = None,
     ) -> list[Any]:
         transaction = Transaction(guards, commands)
 
@@ -114,7 +113,7 @@ class Client:
                 raise
         return await self._attempt(lambda node: request(node, ()), limits, repeats=False)
 
-    async def _attempt(self, request: Request, limits: Limits, once: Optional[Once] = None, repeats: bool = True) -> Any:
+    async def _attempt(self, request: Request, limits: Limits, once: Once | None = None, repeats: bool = True) -> Any:
         attempts = Attempts(self._rotation, limits, once, repeats)
         while True:
             async with self._place(limits) as has_waited:
@@ -140,7 +139,6 @@ class Client:
         if limits.needs_own_connection:
             yield False
             return
-        self._places = self._places or asyncio.Semaphore(self._max_connections)
         has_to_wait = self._places.locked()
         async with self._places:
             yield has_to_wait

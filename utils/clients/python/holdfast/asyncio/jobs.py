@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, Optional
+from typing import Any
 
 import redis
 
@@ -81,11 +81,11 @@ class Queue:
         self.client = client
         self._lease_ms = lease_ms
 
-    async def add(self, job: Name, *, delay_s: float = 0.0, at: Optional[Time] = None) -> bool:
+    async def add(self, job: Name, *, delay_s: float = 0.0, at: Time | None = None) -> bool:
         """Adds a job, due now or later. False: the queue has a job of this name, which stays as it is."""
         return bool(await self.client("ZADD", self.name, "NX", due_ms(delay_s, at), job))
 
-    async def take(self, wait_s: float = 0.0) -> Optional[Job]:
+    async def take(self, wait_s: float = 0.0) -> Job | None:
         """Leases the job that is due first. None: none has become due within this time."""
         deadline = time.monotonic() + wait_s
         while True:

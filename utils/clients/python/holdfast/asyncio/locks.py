@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, Optional
+from typing import Any
 
 import redis
 
@@ -20,7 +20,7 @@ async def _ask(client: Client, command: Callable[[], Command], limits: Limits) -
 
 
 async def is_set_within(event: asyncio.Event, timeout_s: float) -> bool:
-    with contextlib.suppress(asyncio.TimeoutError):
+    with contextlib.suppress(TimeoutError):
         await asyncio.wait_for(event.wait(), timeout_s)
     return event.is_set()
 
@@ -47,7 +47,7 @@ class Held:
         return (await self.transaction(command))[0]
 
     async def transaction(
-        self, *commands: Iterable[Argument], once: Optional[str] = None, keep_s: Optional[float] = None
+        self, *commands: Iterable[Argument], once: str | None = None, keep_s: float | None = None
     ) -> list[Any]:
         """Does the commands in one step if the lock is still held."""
         try:
@@ -127,7 +127,7 @@ class Lock(LockBase[Held]):
                 return claim.grant(token)
             limits = self.client._limits(claim.next_wait_s())
 
-    async def holder(self) -> Optional[str]:
+    async def holder(self) -> str | None:
         """The identity of who holds the lock; None when nobody does."""
         return identity_in(await self.client.plain("LOCKINFO", self.name))
 

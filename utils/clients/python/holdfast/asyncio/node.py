@@ -6,7 +6,7 @@ import functools
 import math
 import time
 from collections.abc import Callable, Mapping
-from typing import Any, Optional
+from typing import Any
 
 import redis
 from redis.asyncio import Redis
@@ -32,7 +32,7 @@ def _marking(base: Any) -> Any:
     return type("Marking", (base,), {"connect": connect})
 
 
-async def _cancel(task: "asyncio.Future[Any]") -> None:
+async def _cancel(task: asyncio.Future[Any]) -> None:
     """Returns when it has ended. redis-py 4 may swallow a cancellation, and would then send its request."""
     while task.cancel():
         await asyncio.wait([task], timeout=0.001)
@@ -40,7 +40,7 @@ async def _cancel(task: "asyncio.Future[Any]") -> None:
         task.exception()  # else asyncio logs it
 
 
-async def _disconnect(connection: Redis, user: "Optional[asyncio.Future[Any]]") -> None:
+async def _disconnect(connection: Redis, user: asyncio.Future[Any] | None) -> None:
     if user is not None:
         await _cancel(user)
     with contextlib.suppress(*NO_ANSWER):
@@ -51,7 +51,7 @@ class Watch:
     """A connection on which a node is asked whether it is still there, for the long waits that began after it."""
 
     def __init__(self, connection: Redis, answer_s: float) -> None:
-        self.failure: Optional[Exception] = None
+        self.failure: Exception | None = None
         self.connection = connection
         self._answer_s = answer_s
         self._answered_s = -math.inf
@@ -78,7 +78,7 @@ class Watch:
             with contextlib.suppress(redis.ResponseError):
                 ping.result()
             self._answered_s = time.monotonic()
-        except (asyncio.TimeoutError, *NO_ANSWER) as error:
+        except NO_ANSWER as error:
             self.failure = error if isinstance(error, redis.RedisError) else redis.TimeoutError("no answer to PING")
             await _disconnect(self.connection, None)
 
@@ -97,7 +97,7 @@ class Node:
         self.shapes = self._idle[0].response_callbacks
         self._running: set[asyncio.Future[Any]] = set()
         self._closing: set[asyncio.Future[None]] = set()
-        self._watch: Optional[Watch] = None
+        self._watch: Watch | None = None
 
     def _connection(self) -> Redis:
         """It connects at its first command."""
@@ -116,7 +116,7 @@ class Node:
             self._close_idle()  # they are most likely dead, too
             raise
 
-    async def _run(self, request: Request, connection: Redis, limits: Limits, watch: Optional[Watch]) -> Any:
+    async def _run(self, request: Request, connection: Redis, limits: Limits, watch: Watch | None) -> Any:
         task = asyncio.ensure_future(request(connection))
         self._running.add(task)
         try:
@@ -132,7 +132,7 @@ class Node:
             else:
                 await asyncio.wait([self._close(connection, task)], timeout=CLOSE_S)
 
-    async def _await_reply(self, task: "asyncio.Future[Any]", limits: Limits, watch: Optional[Watch]) -> None:
+    async def _await_reply(self, task: asyncio.Future[Any], limits: Limits, watch: Watch | None) -> None:
         until_s = time.monotonic() + limits.answer_s + limits.waits_s
         while True:
             left_s = until_s - time.monotonic()
@@ -156,7 +156,7 @@ class Node:
             await watch.check()
         return watch
 
-    def _close(self, connection: Redis, user: "Optional[asyncio.Future[Any]]" = None) -> "asyncio.Future[None]":
+    def _close(self, connection: Redis, user: asyncio.Future[Any] | None = None) -> asyncio.Future[None]:
         closing = asyncio.ensure_future(_disconnect(connection, user))
         self._closing.add(closing)
         closing.add_done_callback(self._closing.discard)
