@@ -61,7 +61,9 @@ def judge() -> str:
 
 
 def jars_of(pom: Path, folder: Path) -> None:
-    run("mvn", "-B", "-q", "-f", pom, "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", f"-DoutputDirectory={folder}")
+    """The phase `validate` checks the versions of Java and Maven."""
+    copy = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
+    run("mvn", "-B", "-q", "-f", pom, "validate", copy, f"-DoutputDirectory={folder}")
 
 
 @functools.cache

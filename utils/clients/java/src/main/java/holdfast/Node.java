@@ -27,12 +27,7 @@ import redis.clients.jedis.exceptions.JedisConnectionException;
 final class Node implements AutoCloseable {
   /** The threads that read for waits, and renew leases. They don't keep the program alive. */
   static final ExecutorService THREADS =
-      Executors.newCachedThreadPool(
-          work -> {
-            Thread thread = new Thread(work, "holdfast");
-            thread.setDaemon(true);
-            return thread;
-          });
+      Executors.newCachedThreadPool(Thread.ofPlatform().name("holdfast").daemon().factory());
 
   /** Closing a socket with TLS waits for the node, for as long as a read would. */
   static final int CLOSE_MS = 1;
