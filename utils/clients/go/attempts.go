@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -88,7 +88,7 @@ func attempt[T any](ctx context.Context, c *Client, once receipt, repeats bool, 
 		if (!inDoubtSince.IsZero() && !repeats) || time.Until(deadline) < pause {
 			break
 		}
-		sleep(ctx, pause/2+time.Duration(rand.Int63n(int64(pause/2))))
+		sleep(ctx, pause/2+rand.N(pause/2))
 	}
 	if ctx.Err() != nil && !errors.Is(last, ctx.Err()) {
 		last = errors.Join(last, ctx.Err())

@@ -9,7 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	random "math/rand"
+	random "math/rand/v2"
 	"net"
 	"os"
 	"regexp"
@@ -114,7 +114,7 @@ func New(options Options) (*Client, error) {
 		own.Addr = withPort(address)
 		shared.all = append(shared.all, newNode(shared.open, own, answer))
 	}
-	shared.at.Store(random.Int31n(int32(len(addresses))))
+	shared.at.Store(random.Int32N(int32(len(addresses))))
 	return &Client{nodes: shared, timeout: orDefault(options.Timeout, 20*time.Second), answer: answer}, nil
 }
 
@@ -301,8 +301,7 @@ func (c *Client) guarded(ctx context.Context, first, commands [][]any) ([]*redis
 		}
 		return replies[len(first):], errorOfExec(pipe.Exec(ctx))
 	})
-	var command *CommandError
-	if err != nil && !errors.As(err, &command) {
+	if err != nil && !has[*CommandError](err) {
 		return nil, err
 	}
 	return replies, err
@@ -356,8 +355,6 @@ func (c *Client) Sequence(ctx context.Context, name string, count int64) (int64,
 
 func newID() string {
 	var id [16]byte
-	if _, err := rand.Read(id[:]); err != nil {
-		panic(err)
-	}
+	rand.Read(id[:]) // never fails
 	return hex.EncodeToString(id[:])
 }

@@ -73,10 +73,8 @@ var outcomes = map[string]outcome{
 // replyOf returns the text of the server's error, or of its cause if a transaction was refused.
 // It is empty for all other errors.
 func replyOf(err error) string {
-	var reply redis.Error
-	var unknown *UnknownError
-	var command *CommandError
-	if !errors.As(err, &reply) || errors.As(err, &unknown) || errors.As(err, &command) {
+	reply, isReply := errors.AsType[redis.Error](err)
+	if !isReply || isUnknown(err) || has[*CommandError](err) {
 		return ""
 	}
 	return strings.TrimPrefix(reply.Error(), "EXECABORT Transaction discarded because of: ")
@@ -85,9 +83,12 @@ func replyOf(err error) string {
 // isUnanswered reports whether a request has ended because no node has answered it in time.
 func isUnanswered(err error) bool { return errors.Is(err, ErrNotDone) || isUnknown(err) }
 
-func isUnknown(err error) bool {
-	var unknown *UnknownError
-	return errors.As(err, &unknown)
+func isUnknown(err error) bool { return has[*UnknownError](err) }
+
+// has reports whether the error is or wraps an E.
+func has[E error](err error) bool {
+	_, isThere := errors.AsType[E](err)
+	return isThere
 }
 
 func firstWord(err error) string {
@@ -96,9 +97,8 @@ func firstWord(err error) string {
 }
 
 func outcomeOf(err error) outcome {
-	var command *CommandError
 	switch {
-	case err == nil, errors.Is(err, redis.Nil), errors.As(err, &command):
+	case err == nil, errors.Is(err, redis.Nil), has[*CommandError](err):
 		return answered
 	case strings.HasPrefix(err.Error(), "redis: can't marshal"): // an argument of the wrong type
 		return answered
@@ -106,7 +106,7 @@ func outcomeOf(err error) outcome {
 		return notHere
 	case replyOf(err) != "":
 		return outcomes[firstWord(err)]
-	case errors.As(err, &notSentError{}):
+	case has[notSentError](err):
 		return notHere
 	}
 	return noAnswer
