@@ -105,7 +105,10 @@ COLLECT := $(if $(IS_GCC),$(COLLECT_$(shell utils/build-jobs --memory)))
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
 # g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651), and g++ 16 that an
 # empty table of Debian 12's Abseil frees its static placeholder, which that table's destructor rules out.
-NOT_WARNED := $(if $(IS_GCC),-Wno-restrict -Wno-free-nonheap-object)
+NOT_WARNED_gcc := -Wno-restrict -Wno-free-nonheap-object
+# clang 19 warns of a deprecated function that libstdc++ 12's std::stable_sort calls.
+NOT_WARNED_clang := -Wno-deprecated-declarations
+NOT_WARNED := $(NOT_WARNED_$(if $(IS_GCC),gcc,clang))
 GENERATED := $(BUILD)/generated
 CPPFLAGS := -Isrc -iquote . -isystem deps/include -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL$(if $(QUICK), -DHOLDFAST_QUICK)
 # Line tables: enough for a backtrace and a profile, and a fifth less time to build.
@@ -521,7 +524,7 @@ clean:
 # For utils/lint and editors.
 print-flags:
 	@$(MAKE) -s $(MESSAGES) >&2
-	@echo '$(CPPFLAGS) -std=c++23 $(WARNINGS) -pthread'
+	@echo '$(CPPFLAGS) -std=c++23 $(WARNINGS) $(NOT_WARNED_clang) -pthread'
 
 help:
 	@echo 'make              build/holdfast'

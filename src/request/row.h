@@ -69,6 +69,13 @@ constexpr bool EachNamesDatabase(engine::Args, size_t) { return true; }
 
 // The constructors take what every command has; chained setters add what is rare.
 class Row {
+  // Comes first, since clang evaluates no member template that is defined after its use.
+  template <typename T>
+  constexpr Row& Set(T& field, T value) {
+    field = value;
+    return *this;
+  }
+
  public:
   using Text = std::string_view;
 
@@ -190,12 +197,6 @@ class Row {
   Text listed_after() const { return listed_after_; }
 
  private:
-  template <typename T>
-  constexpr Row& Set(T& field, T value) {
-    field = value;
-    return *this;
-  }
-
   engine::Command command_;
   bool has_own_acl_ = false;
   Text listed_after_;

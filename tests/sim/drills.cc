@@ -221,7 +221,7 @@ std::string DescribeCopies(const std::vector<offline::Survivor>& survivors) {
 void DistortSalvage(Mutant mutant, const Truth& truth,
                     const std::vector<offline::Survivor>& survivors, offline::Salvage* salvage) {
   for (auto& [id, group] : salvage->groups) {
-    const auto has_all = [&, id = id](const offline::Survivor& one) {
+    const auto has_all = [&](const offline::Survivor& one) {
       return one.copies.at(id).log->applied.index >= truth.committed(id);
     };
     if (mutant == Mutant::kCutsCompleteGroup)

@@ -146,7 +146,7 @@ void CopyChecks::TickJobs() {
       if (job->began_ms < since_ms) End(job.get(), {{}, "the node lags behind the others"});
     } else {
       // The job ends when a snapshot or a move wants the store, so that these needn't wait for it.
-      core_->AtPartition(id, [this, id, job = job](engine::Core& there) {
+      core_->AtPartition(id, [this, id, job](engine::Core& there) {
         if (there.persister().HoldStore(there.FindPartition(id)) != nullptr) return;
         there.Post(0, [this, job] { End(job.get(), {{}, "its copy is being replaced"}); });
       });

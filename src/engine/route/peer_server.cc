@@ -274,7 +274,7 @@ void PeerServer::WatchSilentPeers() {
       if (operation->blocks()) operation->GiveBack();
     }
     for (uint32_t i = 0; i < host.cores(); ++i) {
-      host.Post(i, [&there = host.ForwardingOf(i), id = id] { there.PeerSilent(id); });
+      host.Post(i, [&there = host.ForwardingOf(i), id] { there.PeerSilent(id); });
     }
   }
 }

@@ -140,7 +140,7 @@ void Coordinator::Ask(Steps steps, Then then) {
   asked_ms_ = NowMs();
   for (auto& [partition, step] : steps) {
     sites_.at(partition).is_asked = true;
-    auto take = [self = shared_from_this(), partition = partition, then](const PeerReply& reply) {
+    auto take = [self = shared_from_this(), partition, then](const PeerReply& reply) {
       if (self->is_over_) return;
       self->TakeAnswer(partition, reply);
       if (--self->missing_ > 0) return;

@@ -70,7 +70,7 @@ void Participant::CheckStatuses(int64_t now_ms) {
     Open& open = open_.try_emplace(id, Open{now_ms, now_ms + kCheckMs}).first->second;
     if (open.check_ms == 0 || open.check_ms > now_ms) continue;
     open.check_ms = 0;
-    auto take = [this, id = id, primary = intent.primary](const PeerReply& reply) {
+    auto take = [this, id, primary = intent.primary](const PeerReply& reply) {
       const auto it = open_.find(id);
       if (it == open_.end()) return;
       it->second.check_ms = host_->clock().MonotonicMs() + kCheckMs;
@@ -108,7 +108,7 @@ void Participant::ResolveCommits(int64_t now_ms) {
   for (auto& [other, resolve] : resolves) {
     resolve.committed = {partition_->id(), telling_->index};
     host_->SendTxnMessage(other, {{partition_->id(), 0}, std::move(resolve)},
-                          [telling = telling_, other = other](const PeerReply& reply) {
+                          [telling = telling_, other](const PeerReply& reply) {
                             --telling->missing;
                             const std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
                             if (answer.has_value()) telling->told[other] = answer->index;
