@@ -196,10 +196,13 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
     step = NextStep(node_, id, engine_->map(), group.membership(), view, status_of);
   }
   // Searches would fail there. Requests wait for a gathered partition, so that moves all the same.
-  // So does one that builds here, too: one new index after another would keep a node from leaving.
+  // So does one of a node that is being removed and builds, too: one new index after another would
+  // keep that node for ever.
+  const NodeRecord* const self = view.Find(node_);
+  const bool is_removed = self != nullptr && !self->present();
   const auto waits_for_indexes = [&] {
     return step.transfer_to != raft::kNoNode && !view.plans.IsGathered(id) &&
-           !partition->indexes().IsBuilding() &&
+           !(is_removed && partition->indexes().IsBuilding()) &&
            LacksIndexes(*side->core, *partition, step.transfer_to);
   };
   if (waits_for_indexes()) return {};

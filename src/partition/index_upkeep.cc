@@ -34,6 +34,7 @@ constexpr int64_t kAdmittedMs = 10;
 // How long new searches leave an index to a waiting request. That is tried again sooner.
 constexpr int64_t kReservedMs = 5;
 // Beside writers an older backlog shrinks slowly. So while a search waits for it, they take turns.
+// The turns go by the time of day, since a writer may need several indexes and nodes at one moment.
 constexpr int64_t kBacklogsTurnMs = 500;
 constexpr int64_t kWritersTurnMs = 250;
 // What expired keys cost a search. The heaps have all keys of the database, so it also meets keys
@@ -280,8 +281,10 @@ void IndexUpkeep::FollowSuggestion() {
 
 bool IndexUpkeep::HoldsWriters(const data::Index& index, bool for_several_partitions) const {
   if (IsOutrun(index, for_several_partitions)) return true;
-  return !index.is_pinned() && IsLate(index) &&
-         host_->clock().MonotonicMs() < index.holds_writers_until_ms;
+  if (index.is_pinned() || !IsLate(index)) return false;
+  const Clock& clock = host_->clock();
+  if (clock.MonotonicMs() >= index.holds_writers_until_ms) return false;
+  return clock.WallMs() % (kBacklogsTurnMs + kWritersTurnMs) < kBacklogsTurnMs;
 }
 
 bool IndexUpkeep::Writes(const Request& request, const data::Index& index) const {
@@ -414,9 +417,7 @@ bool IndexUpkeep::MustWaitFor(const data::Database& database, data::Index& index
   if (!writes_first && now_ms < index.reserved_until_ms) return true;
   if (IsLate(index)) {
     if (!IsOnlyBehindWrites(index)) return !IsOverdue(index);
-    if (now_ms >= index.holds_writers_until_ms + kWritersTurnMs) {
-      index.holds_writers_until_ms = now_ms + kBacklogsTurnMs;
-    }
+    index.holds_writers_until_ms = now_ms + kBacklogsTurnMs;
     return keep_waiting();
   }
   if (index.backlog() > 0) {

@@ -184,6 +184,36 @@ def and_so_do_writers_while_it_waits():
     assert len(held) > 1 or took < 2, f"it waited for the whole backlog: {held}"
 
 
+@test(120)
+def writers_get_their_turns_beside_two_awaited_indexes():
+    server = Server(partitions=1, cores=1, cluster_retry_timeout=600_000)
+    c, writer, pins, searchers, waits = server.client(timeout=120), server.client(timeout=120), [], [], []
+    for name in "ij":
+        c(*f"FT.CREATE {name} PREFIX 1 d: SCHEMA g TAG t TEXT".split())
+    fill(c, 1000)
+    for name in "ij":
+        slow, uses = server.client(), info(c, name)["number_of_uses"]
+        pins.append((slow, slow("CLIENT", "ID")))
+        slow.send("FT.SEARCH", name, *slow_search(60_000)[2:])
+        wait_for("it has begun", lambda name=name, uses=uses: info(c, name)["number_of_uses"] > uses)
+    c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:new' .. i, 't', ARGV[2]) end", 0, scaled(8000), " ".join(WORDS[:2000]))
+    for _, own in pins:
+        c.ask("CLIENT", "KILL", "ID", own)
+    for name in "ij":
+        time.sleep(0.375)  # half a round: with turns of their own, one index or the other would always hold the writer
+        searchers.append(server.client(timeout=120))
+        searchers[-1].send("FT.SEARCH", name, *COUNT[2:])
+
+    def write() -> None:
+        sent_at = time.monotonic()
+        writer("HSET", "d:0", "t", "x")
+        waits.append(time.monotonic() - sent_at)
+
+    with working(write):
+        equal([each.read() for each in searchers], [[1000 + scaled(8000)]] * 2)
+    assert max(waits) < max(2 * SLOWNESS, sum(waits) / 2), (max(waits), sum(waits))
+
+
 @test
 def a_counter_beside_a_long_text_costs_little():
     server = Server(partitions=1, cores=1)
@@ -377,6 +407,23 @@ def planned_changes_of_leader_avoid_a_node_that_builds():
         leader.terminate()
         assert leader_of(nodes) is built or is_ready(building)
         leader.start()
+
+
+@test(180)
+def a_new_index_is_no_reason_to_hand_over_to_a_node_that_builds():
+    nodes = slowly_built(own=iter([{"zone": "a"}, {"zone": "b"}, {"zone": "c"}]).__next__, rebalance="no")
+    leader, successor, third = nodes
+    lead_all(leader, 1)
+    c, refusals = leader.client(timeout=60), []
+    c("CONFIG", "SET", "cluster-retry-timeout", 300)
+    successor.restart()
+    with slowed(successor), working(refusals_by_builds(third.client(timeout=60), refusals)):
+        c("CONFIG", "SET", "no-leader-zones", "a c")
+        for name in "xyz":
+            wait_for("the index is made", lambda name=name: c.ask(*f"FT.CREATE {name} SCHEMA t TEXT".split()) == "OK")
+            wait_for("it is built", lambda name=name: c.ask("FT.SEARCH", name, "none") == [0], timeout=120)
+    equal(refusals, [])
+    wait_for("it leads when it has built them", lambda: raft(successor)["role"] == "leader", timeout=120)
 
 
 @test(120)
