@@ -185,6 +185,7 @@ def a_wait_for_the_pool_is_not_done(start):
         program.tell("& call INCR slow")
         wait_for("it is sent", lambda: proxy.count(b"slow") > 0)
         equal(program("within 200 call INCR n"), "NotDone")
+        equal(program("within 200 transaction INCR,n"), "NotDone")
 
 
 @scenario

@@ -91,6 +91,10 @@ func New(options Options) (*Client, error) {
 	own.ReadTimeout, own.WriteTimeout, own.ContextTimeoutEnabled = -1, -1, true
 	own.DialTimeout = orDefault(own.DialTimeout, dialTimeout)
 	own.Dialer = dialerOf(own)
+	if own.PipelinePoolSize == 0 {
+		// Else go-redis opens connections for transactions beyond PoolSize and MaxActiveConns.
+		own.PipelinePoolSize = -1
+	}
 	if own.Username != "" && own.Password == "" {
 		// Without one go-redis doesn't log in. A user with nopass takes any, and others refuse this one.
 		own.Password = newID()

@@ -75,7 +75,7 @@ class Connection {
       ...(db ? [['SELECT', db]] : []),
     ];
     // RESP3, the default of ioredis, gives replies other shapes, and its HELLO would come before the AUTH.
-    this.#redis = new Redis({ ...others, ...NO_RETRIES, protocol: 2, stringNumbers: true });
+    this.#redis = new Redis({ ...others, ...NO_RETRIES, protocol: 2, replyMapping: 'legacy', stringNumbers: true });
     this.ended = new Promise((resolve) => this.#redis.once('end', resolve));
   }
 
