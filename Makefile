@@ -239,7 +239,9 @@ else
 # Both passes use one folder, since a profile knows functions by the paths of their objects. lld
 # can't link what g++ makes with -flto.
 tuning_options = TUNED= BUILD=$(@D)/passes CCACHE= LINKER= build
-$(BIN): $(shell find src -type f) tests/bench/train Makefile
+$(BUILD)/tuned/compiler.txt: FORCE
+	+@echo '$(COMPILER)' | $(write_if_changed)
+$(BIN): $(shell find src deps/include -type f) tests/bench/train Makefile $(BUILD)/tuned/compiler.txt
 	@deps/install.sh tuned
 	rm -rf $(@D)/passes
 	$(MAKE) TUNING_PASS=counting $(tuning_options)
