@@ -125,9 +125,12 @@ HARDEN_release := $(FORTIFY) -fstack-protector-strong -Wformat -Werror=format-se
 HARDEN_LINK_release := -Wl,-z,relro,-z,now
 # Warnings and hardening would take a tenth of a quick build's time.
 CAUTION := $(if $(QUICK),-w,$(HARDEN_$(MODE)))
-CXXFLAGS := -std=c++23 $(OPTIMIZE) $(CAUTION) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
+# The linker drops the functions that are inlined wherever they are called, and the libraries that aren't used.
+TRIM_release := $(if $(QUICK),,-ffunction-sections -fdata-sections)
+TRIM_LINK_release := -Wl,--gc-sections,--as-needed
+CXXFLAGS := -std=c++23 $(OPTIMIZE) $(CAUTION) $(TRIM_$(MODE)) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
             $(SANITIZE)$(PASS_$(TUNING_PASS))
-LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
+LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) $(TRIM_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
 # LevelDB is linked statically, too, for src/storage/store/level_checksum.h and level_table.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
 # With a LevelDB that lacks this internal function, all batches go through its log.
