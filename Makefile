@@ -92,11 +92,10 @@ OPTIMIZE := $(if $(QUICK),$(UNOPTIMIZED),$(if $(filter release,$(MODE)),-O2 -fno
 # sixth longer, so only the loops over elements and records get that.
 DATA_FOLDERS := data json search
 OPTIMIZE_DATA := $(if $(IS_GCC),$(if $(QUICK),,--param=inline-unit-growth=200))
-# Folders in which requests spend next to no time get less optimization, which compiles quicker. With a
+# Folders in which requests spend next to no time are optimized for size, which compiles quicker. With a
 # sanitizer they get none, which takes under half the time.
 COLD_FOLDERS := admin backup cluster config offline tools
-INLINE_LITTLE := --param=max-inline-insns-single=10 -fno-inline-functions-called-once
-OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-O1 $(if $(IS_GCC),$(INLINE_LITTLE)),$(if $(SANITIZE_$(MODE)),-O0))
+OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-Os,$(if $(SANITIZE_$(MODE)),-O0))
 # g++ collects its garbage from a heap of 128 MB on, which takes a sixth of its time. With little memory it
 # collects even more often, so that more compilers fit. The objects are the same, so flags.txt lacks this.
 COLLECT_ample := --param=ggc-min-heapsize=1000000
