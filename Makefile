@@ -92,8 +92,8 @@ OPTIMIZE := $(if $(QUICK),$(UNOPTIMIZED),$(if $(filter release,$(MODE)),-O2 -fno
 # sixth longer, so only the loops over elements and records get that.
 DATA_FOLDERS := data json search
 OPTIMIZE_DATA := $(if $(IS_GCC),$(if $(QUICK),,--param=inline-unit-growth=200))
-# Folders in which requests spend next to no time are optimized for size, which compiles quicker. With a
-# sanitizer they get none, which takes under half the time.
+# Folders in which requests spend next to no time are optimized for size. With a
+# sanitizer they aren't optimized, which takes under half the time.
 COLD_FOLDERS := admin backup cluster config offline tools
 OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-Os,$(if $(SANITIZE_$(MODE)),-O0))
 # g++ collects its garbage from a heap of 128 MB on, which takes a sixth of its time. With little memory it

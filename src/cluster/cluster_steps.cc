@@ -198,11 +198,9 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   // Searches would fail there. Requests wait for a gathered partition, so that moves all the same.
   // So does one of a node that is being removed and builds, too: one new index after another would
   // keep that node for ever.
-  const NodeRecord* const self = view.Find(node_);
-  const bool is_removed = self != nullptr && !self->present();
   const auto waits_for_indexes = [&] {
     return step.transfer_to != raft::kNoNode && !view.plans.IsGathered(id) &&
-           !(is_removed && partition->indexes().IsBuilding()) &&
+           !(HasToGo(view, node_) && partition->indexes().IsBuilding()) &&
            LacksIndexes(*side->core, *partition, step.transfer_to);
   };
   if (waits_for_indexes()) return {};

@@ -187,7 +187,7 @@ def and_so_do_writers_while_it_waits():
 @test(120)
 def writers_get_their_turns_beside_two_awaited_indexes():
     server = Server(partitions=1, cores=1, cluster_retry_timeout=600_000)
-    c, writer, pins, searchers, waits = server.client(timeout=120), server.client(timeout=120), [], [], []
+    c, writer, pins, waits = server.client(timeout=120), server.client(timeout=120), [], []
     for name in "ij":
         c(*f"FT.CREATE {name} PREFIX 1 d: SCHEMA g TAG t TEXT".split())
     fill(c, 1000)
@@ -199,10 +199,11 @@ def writers_get_their_turns_beside_two_awaited_indexes():
     c("EVAL", "for i = 1, ARGV[1] do redis.call('HSET', 'd:new' .. i, 't', ARGV[2]) end", 0, scaled(8000), " ".join(WORDS[:2000]))
     for _, own in pins:
         c.ask("CLIENT", "KILL", "ID", own)
-    for name in "ij":
-        time.sleep(0.375)  # half a round: with turns of their own, one index or the other would always hold the writer
-        searchers.append(server.client(timeout=120))
-        searchers[-1].send("FT.SEARCH", name, *COUNT[2:])
+    searchers = [server.client(timeout=120) for _ in "ij"]
+    searchers[0].send(*COUNT)
+    # This offset is the test's input, half a round. With turns of their own, one index or the other would always hold the writer.
+    time.sleep(0.375)
+    searchers[1].send("FT.SEARCH", "j", *COUNT[2:])
 
     def write() -> None:
         sent_at = time.monotonic()

@@ -12,12 +12,6 @@ namespace {
 
 using Ids = std::vector<raft::NodeId>;
 
-// Nodes without a record are left alone: a group may know of a node before this view does.
-bool HasToGo(const View& view, raft::NodeId id) {
-  const NodeRecord* record = view.Find(id);
-  return record != nullptr && !record->present();
-}
-
 // Whether a partition other than `partition` has the node, by its leader's last report.
 bool IsElsewhere(const View& view, raft::NodeId id, uint32_t partition,
                  const engine::SlotMap& map) {
@@ -97,6 +91,12 @@ bool StandsBy(raft::NodeId id, uint32_t partition, const View& view,
 }
 
 }  // namespace
+
+// Nodes without a record are left alone: a group may know of a node before this view does.
+bool HasToGo(const View& view, raft::NodeId id) {
+  const NodeRecord* record = view.Find(id);
+  return record != nullptr && !record->present();
+}
 
 raft::NodeId Successor(const raft::Membership& members, const View& view,
                        const PeerStatusOf& status_of) {

@@ -23,6 +23,9 @@ struct ReconcileStep {
   bool nothing() const { return !change.has_value() && transfer_to == raft::kNoNode; }
 };
 
+// Whether the node is being removed from the cluster, or has been.
+bool HasToGo(const View& view, raft::NodeId id);
+
 using PeerStatusOf = std::function<std::optional<raft::PeerStatus>(raft::NodeId)>;
 
 // The node that a leader hands its leadership to: of the voters that stay in the cluster and are
