@@ -77,7 +77,7 @@ spec:
                   matchLabels: {app: "holdfast"}
       containers:
         - name: holdfast
-          image: "holdfast:0.5.0"
+          image: "holdfast:0.6.0"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -13,7 +13,6 @@
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/meta/users.h"
 #include "config/config.h"
@@ -203,23 +202,13 @@ struct Pairs {
 // Separates options of this node from those that all nodes share. The error is the whole reply.
 Result<Pairs> SplitPairs(engine::Args args, Core& first) {
   const Config& before = first.config();
-  const bool shares_login = first.AllRead(kProtocolWithSharedLogin);
   const Result<Config> after = engine::ChangeOptions(before, args);
   if (!after.ok()) return after.status();
   Pairs pairs;
   for (size_t i = 0; i < args.size(); i += 2) {
     const engine::Option* option = engine::FindOption(args[i]);
-    const bool is_unknown_to_some =
-        (option->name.starts_with("cache-") && !first.AllRead(kProtocolWithCacheDatabases)) ||
-        (option->name == "default-dialect" && !first.AllRead(kProtocolWithLibraries));
-    if (is_unknown_to_some) {
-      return Status::InvalidArgument(engine::ConfigSetFailed(
-          option->name, "a node of an earlier release doesn't know it: upgrade all nodes first"));
-    }
-    const bool is_login = option->name == "masteruser" || option->name == "masterauth";
-    if ((option->flags & engine::kShared) != 0 && (shares_login || !is_login)) {
-      // In Redis's own form, which nodes of earlier releases read as well. An option of several
-      // parts may be set in part, so that stays as it is.
+    if ((option->flags & engine::kShared) != 0) {
+      // In Redis's own form. An option of several parts may be set in part, so that stays as it is.
       const bool whole = (option->flags & engine::kList) == 0;
       pairs.shared.insert(pairs.shared.end(),
                           {std::string(args[i]), whole ? engine::GetOption(after.value(), *option)
@@ -271,8 +260,7 @@ std::string WhyNotForget(Core& first, engine::Args names) {
     return "ERR there is no cluster that remembers options: the configuration file counts at the "
            "next start";
   }
-  if (first.AllRead(kProtocolWithForgottenOptions)) return {};
-  return "ERR a node of an earlier release wouldn't learn of it: upgrade all nodes first";
+  return {};
 }
 
 void ConfigForget(SessionContext& ctx) {

@@ -21,7 +21,6 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/meta/meta_table.h"
 #include "config/redact.h"
@@ -404,8 +403,7 @@ void ClaimChange(const std::shared_ptr<Deferred>& deferred, const resp::Reply& r
 void FunctionChange(SessionContext& ctx) {
   if (!CheckChange(ctx)) return;
   const cluster::Cluster* const cluster = ServicesOf(ctx.core).cluster;
-  const bool asks_all_masters = cluster != nullptr && cluster->RoutesBySlots(ctx.client) &&
-                                ctx.core.AllRead(kProtocolWithSlotPrograms);
+  const bool asks_all_masters = cluster != nullptr && cluster->RoutesBySlots(ctx.client);
   const std::vector<std::string> args(ctx.args.begin(), ctx.args.end());
   ServicesOf(ctx.core).scripting->Change(
       ctx.core, ctx.command, args,

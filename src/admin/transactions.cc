@@ -54,7 +54,7 @@ void Exec(SessionContext& ctx) {
     ctx.Error("EXECABORT Transaction discarded because of previous errors.");
     return;
   }
-  engine::RunTransaction(&client, ctx.command);
+  engine::RunTransaction(&client);
 }
 
 // What MULTI has queued. In front of a command the dispatcher takes it off.
@@ -65,7 +65,7 @@ void Watch(SessionContext& ctx) {
     ctx.Error("ERR WATCH inside MULTI is not allowed");
     return;
   }
-  engine::WatchKeys(&ctx.client, ctx.args, ctx.command);
+  engine::WatchKeys(&ctx.client, ctx.args);
 }
 
 void Unwatch(SessionContext& ctx) {

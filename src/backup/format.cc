@@ -78,14 +78,7 @@ std::string ChecksumLine(std::string_view text) {
 constexpr std::string_view kInMemory = ";memory=";
 
 std::string DatabasesText(const data::DatabaseMap& databases) {
-  // As 0.3.0 reads it, where that is possible.
-  const data::DatabaseMap initial = data::DatabaseMap::Initial();
-  std::span<const uint32_t> physical = databases.physical;
-  if (std::equal(physical.begin() + data::kDefaultDatabases, physical.end(),
-                 initial.physical.begin() + data::kDefaultDatabases)) {
-    physical = physical.first(data::kDefaultDatabases);
-  }
-  std::string text = fmt::format("{};{}", fmt::join(physical, ","), databases.next);
+  std::string text = fmt::format("{};{}", fmt::join(databases.physical, ","), databases.next);
   if (databases.in_memory != 0) text += fmt::format("{}{}", kInMemory, databases.in_memory);
   return text;
 }
@@ -101,6 +94,7 @@ bool ReadDatabases(std::string_view text, data::DatabaseMap* databases) {
     text = text.substr(0, at);
   }
   const auto count = static_cast<size_t>(std::ranges::count(text, ',')) + 1;
+  // Releases up to 0.5.0 may list only the first databases.
   if (count != data::kDefaultDatabases && count != data::kLogicalDatabases) return false;
   databases->physical = data::DatabaseMap::Initial().physical;
   for (size_t i = 0; i <= count; ++i) {

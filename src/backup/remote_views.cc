@@ -9,7 +9,6 @@
 #include <optional>
 
 #include "base/fields.h"
-#include "base/protocol.h"
 #include "data/store/value_pieces.h"
 
 namespace holdfast::backup {
@@ -117,11 +116,7 @@ std::unique_ptr<GroupRecords> RemoteViews::Open(raft::NodeId node, uint64_t hold
   asked->node = node;
   asked->index = index;
   Watch();
-  if (core_->AllRead(kProtocolWithConfirmedViews)) {
-    AwaitView({holder, partition}, asked, 0, std::move(opened));
-  } else {
-    core_->PostFromAnyThread([opened = std::move(opened)] { opened(true); });
-  }
+  AwaitView({holder, partition}, asked, 0, std::move(opened));
   return std::make_unique<Records>(this, Name(holder, partition), asked);
 }
 

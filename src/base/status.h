@@ -88,3 +88,14 @@ class [[nodiscard]] Result {
     ::holdfast::Status return_if_error_ = (expression);  \
     if (!return_if_error_.ok()) return return_if_error_; \
   } while (false)
+
+// Returns the status of a Result that has no value. Otherwise moves the value to `target`, which
+// may be a declaration. It is several statements, so a branch around it needs braces.
+#define ASSIGN_OR_RETURN(target, ...) \
+  HOLDFAST_ASSIGN_OR_RETURN(HOLDFAST_RESULT_OF_LINE(__LINE__), target, __VA_ARGS__)
+#define HOLDFAST_ASSIGN_OR_RETURN(result, target, ...) \
+  auto result = (__VA_ARGS__);                         \
+  if (!result.ok()) return result.status();            \
+  target = std::move(result).value()
+#define HOLDFAST_RESULT_OF_LINE(line) HOLDFAST_JOIN(result_of_line_, line)
+#define HOLDFAST_JOIN(first, second) first##second

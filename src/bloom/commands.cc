@@ -106,7 +106,6 @@ class Call {
 
 template <void (*kHandler)(Call&)>
 void Handler(ExecContext& ctx) {
-  if (!engine::MayRunOnType(ctx, kFilterType.protocol)) return;
   engine::RunThrowingHandler<Refusal>(ctx, [&ctx] {
     Call call(ctx);
     kHandler(call);

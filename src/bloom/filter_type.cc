@@ -1,7 +1,6 @@
 // A filter as Redis takes it. The fields of a dump are items, layers, options and expansion, and
 // for each layer: capacity, error, hashes, bits_per_item, bits, 0, bytes, items.
 #include "base/check.h"
-#include "base/protocol.h"
 #include "bloom/filter.h"
 
 namespace holdfast::bloom {
@@ -70,7 +69,6 @@ data::ValueType::Words RequestForEdit(std::string_view key, std::string_view edi
 constinit const data::ValueType kFilterType = {
     .type = data::ObjectType{17},
     .name = "MBbloom--",
-    .protocol = kProtocolWithJournals,
     .make = MakeJournal,
     .dump = DumpFilter,
     .restore = RestoreFilter,

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/protocol.h"
 #include "base/rng.h"
 #include "cluster/members/join.h"
 
@@ -132,6 +133,8 @@ void Cluster::LearnFromLog(engine::Partition& meta) {
     if (entry.kind == raft::EntryKind::kData) status = all.Apply(*entry.payload);
   }
   if (!status.ok()) Fatal(status.message());
+  logged_version_ = all.view().stored_version;
+  is_logged_member_ = all.view().Find(node_) != nullptr;
   for (const auto& [id, record] : all.view().nodes) {
     if (id == node_ || record.state == NodeState::kRemoved) continue;
     for (auto& side : sides_) side->learned.push_back({id, record.cluster_address});
@@ -205,7 +208,7 @@ raft::NodeId Cluster::LastingSuccessor(const engine::Core& core,
 
 Cluster::Leaving Cluster::HandOver(engine::Core& core, int64_t copy_until_ms) {
   // Else the successors would hand back what this node is planned to lead.
-  if (core.number() == 0 && core.AllRead(kProtocolWithPlans)) {
+  if (core.number() == 0) {
     core.transport()->Broadcast(transport::ItemKind::kNodeHeartbeat, SIZE_MAX,
                                 transport::EncodeLiveness({}), {});
   }
@@ -264,7 +267,7 @@ void Cluster::OnRead(const Batch&) {
     sides_[0]->core->Post(raw->core->number(), [this, raw, view] {
       // After a restart the node goes by the stored version until the meta group has a leader, and
       // may lead partitions before that.
-      if (raw->core->number() == 0 && view->version > raw->view->version) {
+      if (raw->core->number() == 0 && view->stored_version > raw->view->stored_version) {
         raw->core->persister().WriteNow(&engine_->meta());
       }
       TakeView(raw, view);
@@ -273,8 +276,8 @@ void Cluster::OnRead(const Batch&) {
 }
 
 void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
-  if (view->version > kProtocolMax) {
-    Fatal("the cluster has version " + std::to_string(view->version) +
+  if (view->version() > kProtocolMax) {
+    Fatal("the cluster has version " + std::to_string(view->version()) +
           ", and this Holdfast reads versions up to " + std::to_string(kProtocolMax) +
           ": install the one that the other nodes have");
   }
@@ -283,7 +286,6 @@ void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
         "this cluster is a rehearsal: the one that it was recovered from may serve, too, and grant "
         "the same locks. Don't use it in production");
   }
-  const bool raised = view->version > side->view->version;
   // The newest record of an address counts, and what was heard after it.
   std::erase_if(side->moved, [&view, side](const auto& moved) {
     const NodeRecord* before = side->view->Find(moved.first);
@@ -299,8 +301,9 @@ void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
   side->core->snapshots().SetStandbys(std::move(standbys));
   UpdatePeers(side);
   // Before anything is written that these nodes can't read.
-  if (raised) side->core->transport()->CloseOlderThan(side->view->version);
-  side->core->SetCommonVersion(side->view->version);
+  side->core->transport()->CloseRefused(
+      [this, side](const transport::Hello& peer) { return CheckRelease(*side->view, peer); });
+  side->core->SetCommonVersion(side->view->version());
 }
 
 // ---- Links
@@ -327,7 +330,7 @@ void Cluster::UpdatePeers(Side* side) {
     }
   }
   if (HasWithdrawn(*side)) peers.clear();
-  if (side->core->number() == 0 && side->view->version >= kProtocolWithNodeHeartbeat) {
+  if (side->core->number() == 0) {
     std::vector<transport::Peer> known = peers;
     std::erase_if(known, [](const transport::Peer& peer) { return peer.id == raft::kNoNode; });
     node_heartbeat_->SetPeers(std::move(known));
@@ -369,6 +372,18 @@ std::string Cluster::RemovalOf(raft::NodeId node) {
   return "node " + FormatId(node) + " was removed from this cluster";
 }
 
+Status Cluster::CheckRelease(const View& view, const transport::Hello& peer) const {
+  if (peer.protocol_max < view.version()) return transport::TooOld(peer, view.version());
+  // Until its own version has risen, a node of the previous release links to still older ones. It
+  // would pass them entries that they can't read.
+  const bool is_member = is_logged_member_ || view.Find(node_) != nullptr;
+  const bool may_have_older = std::max(view.stored_version, logged_version_) < kProtocolMin;
+  if (is_member && may_have_older && peer.protocol_max < kProtocolMax) {
+    return transport::UpgradeIsUnfinished(credentials_.self, peer);
+  }
+  return Status::Ok();
+}
+
 Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const {
   // The handshake refuses such a node anyway, without making it withdraw.
   const bool is_foreign = peer.cluster_id != 0 && peer.cluster_id != credentials_.self.cluster_id;
@@ -383,10 +398,9 @@ Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const 
     return Status::Unsupported("node " + FormatId(node_) +
                                " no longer belongs to its cluster: stop it");
   }
-  if (peer.protocol_max < side.view->version) return transport::TooOld(peer, side.view->version);
+  RETURN_IF_ERROR(CheckRelease(*side.view, peer));
   const transport::PeerLink* present = side.core->transport()->Link(peer.node_id);
-  if (present != nullptr && present->peer().run() != peer.run() && present->peer().run() != 0 &&
-      peer.run() != 0) {
+  if (present != nullptr && present->peer().run() != peer.run()) {
     return transport::AlreadyLinked(peer.node_id, present->peer().cluster_address);
   }
   if (peer.cluster_id != 0 && peer.partitions != engine_->map().founded()) {
@@ -400,10 +414,7 @@ Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const 
 void Cluster::OnUp(Side* side, transport::PeerLink& link) {
   const transport::Hello& peer = link.peer();
   // The listener let it in by core 0's view, which may have been older than this core's.
-  if (peer.protocol_max < side->view->version) {
-    link.Close(transport::TooOld(peer, side->view->version));
-    return;
-  }
+  if (const Status fit = CheckRelease(*side->view, peer); !fit.ok()) return link.Close(fit);
   // The same: core 0 may not have withdrawn then.
   if (HasWithdrawn(*side)) return link.Close(Authorize(*side, peer));
   side->linked = true;
@@ -411,11 +422,6 @@ void Cluster::OnUp(Side* side, transport::PeerLink& link) {
   std::erase_if(side->ending, [&peer](const auto& one) {
     return one.first == peer.node_id && one.second != peer.run();
   });
-  if (peer.protocol_max < kProtocolWithNewRecords) {
-    for (const auto& each : sides_) {
-      side->core->Post(each->core->number(), [core = each->core] { core->NoteOldNode(); });
-    }
-  }
   if (side->core->number() == 0) {
     TellLiveness(*side);  // the other cores go by this one's links
     settings_->OnUp(link);
@@ -485,7 +491,6 @@ bool Cluster::AskCutDeputy(const PositionQuery& query, std::function<void(CutPos
   const Side& side = *sides_[0];
   const raft::NodeId deputy = engine_->map().first().standing->leader();
   if (side.view->plans.MayLead(node_) || deputy == node_ || deputy == raft::kNoNode) return false;
-  if (!side.core->AllRead(kProtocolWithCutDeputy)) return false;
   cut_deputy_.Ask(deputy, query, std::move(done));
   return true;
 }
@@ -495,7 +500,6 @@ void Cluster::NoteRoutesBySlots(const engine::Client& client) {
   slot_programs_.Note(client);
   // By core 0, which has a link to each node.
   client.core->Post(0, [core = sides_[0]->core, program] {
-    if (!core->AllRead(kProtocolWithSlotPrograms)) return;
     core->transport()->Broadcast(transport::ItemKind::kSlotProgram, kMostPendingForPrograms,
                                  program, {});
   });
@@ -511,10 +515,8 @@ void Cluster::TellSubscribers(const engine::Core& core, const Asker& asker,
                               absl::AnyInvocable<void(ClusterSubscribers)> done) {
   Side* side = sides_[core.number()].get();
   std::vector<raft::NodeId> others;
-  if (side->core->AllRead(kProtocolWithListeners)) {
-    for (const auto& [id, record] : side->view->nodes) {
-      if (id != node_) others.push_back(id);
-    }
+  for (const auto& [id, record] : side->view->nodes) {
+    if (id != node_) others.push_back(id);
   }
   absl::AnyInvocable<void(ClusterSubscribers, bool)> add_own =
       [side, query, whole, ask = ask_core_, done = std::move(done)](ClusterSubscribers elsewhere,
@@ -548,8 +550,7 @@ void Cluster::OnJoin(Side* side, transport::PeerLink& link, std::string_view byt
     return;
   }
   // The founder sets the version first. It couldn't while a node that it has let in is away.
-  if (side->view->nodes.size() < 2 && side->view->version < kProtocolMax &&
-      link.peer().protocol_max >= kProtocolMax) {
+  if (side->view->nodes.size() < 2 && side->view->version() < kProtocolMax) {
     JoinReply reply;
     reply.reason = "it doesn't know the cluster's version yet";
     link.Send(transport::ItemKind::kJoinReply, EncodeJoinReply(reply));

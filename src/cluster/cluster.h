@@ -183,6 +183,8 @@ class Cluster final : private MetaTable {
   // new address that nobody can write into the view.
   void SeekPeers(Side* side);
   Status Authorize(const Side& side, const transport::Hello& peer) const;
+  // Whether the peer's release may take part in the cluster as this view has it.
+  Status CheckRelease(const View& view, const transport::Hello& peer) const;
   void OnUp(Side* side, transport::PeerLink& link);
   void OnItem(Side* side, transport::PeerLink& link, transport::ItemKind kind,
               std::string_view bytes);
@@ -231,7 +233,8 @@ class Cluster final : private MetaTable {
   std::string RedirectOf(const engine::Client& client) const;
   // The start of the refusal by which a removed node learns of that.
   static std::string RemovalOf(raft::NodeId node);
-  // The highest version that all nodes of the cluster can read; 0 when one can't be asked now.
+  // The highest version that all nodes of the cluster can read; kProtocolMin while one can't be
+  // asked.
   uint16_t CommonVersion(const Side& side) const;
   // It has what it needs, and clients lose nothing that it could have kept.
   bool HasArrived(raft::NodeId node, const Side& side) const;
@@ -240,8 +243,11 @@ class Cluster final : private MetaTable {
   engine::Engine* const engine_;
   const raft::NodeId node_;
   const AskCore ask_core_;
-  transport::Credentials credentials_;       // without `authorize`
-  std::vector<std::string> seeds_;           // where nodes of the cluster may be
+  transport::Credentials credentials_;  // without `authorize`
+  std::vector<std::string> seeds_;      // where nodes of the cluster may be
+  // By the meta group's log at the start, including entries that aren't known to be committed.
+  uint16_t logged_version_ = 0;
+  bool is_logged_member_ = false;
   ViewBuilder builder_;                      // core 0
   raft::NodeId forerunner_ = raft::kNoNode;  // that was named last; core 0
   ClusterPrograms programs_;                 // that add nodes up

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/members/join.h"
 #include "cluster/standby/roles.h"
@@ -42,8 +43,7 @@ void Cluster::TellLiveness(const Side& side) {
     const bool lacks_indexes =
         partition->indexes().IsBuilding() || side.core->snapshots().Receives(partition->id()) ||
         (partition->keyspace().has_indexes() && !partition->has_whole_memory());
-    groups.push_back({partition->id(), leads ? group.term() : 0,
-                      lacks_indexes && side.core->AllRead(kProtocolWithIndexBuilds)});
+    groups.push_back({partition->id(), leads ? group.term() : 0, lacks_indexes});
   }
   std::vector<raft::NodeId> linked;
   for (const auto& [id, record] : side.view->nodes) {
@@ -71,7 +71,7 @@ void Cluster::ExchangeLiveness(Side* side) {
 
 bool Cluster::LacksIndexes(const engine::Core& core, engine::Partition& partition,
                            raft::NodeId node) const {
-  if (!partition.keyspace().has_indexes() || !core.AllRead(kProtocolWithIndexBuilds)) return false;
+  if (!partition.keyspace().has_indexes()) return false;
   const Side& side = *sides_[core.number()];
   const auto heard = side.with_indexes.find(node);
   return heard == side.with_indexes.end() || !heard->second.contains(partition.id());
@@ -280,7 +280,6 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
   const PartitionRecord& known = side->view->RecordOf(partition.id());
   std::vector<raft::NodeId> ready;
   for (const raft::NodeId id : members.learners) {
-    if (side->view->version < kVersionWithReady) break;
     const std::optional<raft::PeerStatus> status = group.StatusOf(id);
     const bool caught_up = status.has_value() && status->active && status->promotable;
     // A former voter has its copy, also while it is down.
@@ -288,8 +287,7 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
   }
   // A learner that came and went between two reports can't leave as of the first. One whose
   // addition was never committed can leave only when it knows of a later term (raft/leave.cc).
-  const bool tells_term = side->view->plans.has_places() && !partition.is_meta() &&
-                          side->view->version >= kVersionWithTerm;
+  const bool tells_term = side->view->plans.has_places() && !partition.is_meta();
   const uint64_t term = tells_term ? group.standing().term : 0;
   if (known.voters == members.voters && known.learners == members.learners &&
       known.ready == ready && known.epoch >= group.membership_index() && known.term >= term) {
@@ -311,7 +309,7 @@ uint16_t Cluster::CommonVersion(const Side& side) const {
   for (const auto& [id, record] : side.view->nodes) {
     if (id == node_ || record.state == NodeState::kRemoved) continue;
     const transport::PeerLink* link = side.core->transport()->Link(id);
-    if (link == nullptr) return 0;
+    if (link == nullptr) return kProtocolMin;
     common = std::min(common, link->peer().protocol_max);
   }
   return common;
@@ -401,10 +399,8 @@ NodeRecord Cluster::OwnRecord(const Side& side) const {
   NodeRecord own;
   own.cluster_address = credentials_.self.cluster_address;
   own.client_address = ClientAddress(config);
-  if (side.view->version >= kVersionWithTlsPort && config.port != 0) {
-    own.tls_port = static_cast<uint16_t>(config.tls_port);
-  }
-  if (side.view->version >= kVersionWithEtcd) own.etcd_url = EtcdUrl(config);
+  if (config.port != 0) own.tls_port = static_cast<uint16_t>(config.tls_port);
+  own.etcd_url = EtcdUrl(config);
   return own;
 }
 
@@ -415,8 +411,6 @@ void Cluster::Found(Side* side) {
   }
   std::vector<std::string> call = FoundingOptions(settings_->own(), engine_->meta().keyspace());
   if (call.empty()) return;
-  // This keeps out nodes that wouldn't go by them.
-  side->self->Call({"CLUSTER", "SETVERSION", std::to_string(kProtocolWithStandbys)}, LogRefusal);
   call.insert(call.begin(), {"CLUSTER", "SETOPTION"});
   side->self->Call(std::move(call), [](const resp::Reply& reply) {
     if (reply.is_error())
@@ -445,9 +439,9 @@ void Cluster::KeepRecords(Side* side) {
     return;
   }
   if (!meta->ready()) return;
-  if (view.version < kProtocolMax) {
+  if (view.stored_version < kProtocolMax) {
     const uint16_t common = CommonVersion(*side);
-    if (common > view.version) {
+    if (common > view.stored_version) {
       side->self->Call({"CLUSTER", "SETVERSION", std::to_string(common)}, LogRefusal);
       return;
     }

@@ -1,13 +1,12 @@
 #include "cluster/cut_positions.h"
 
 #include <algorithm>
-#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "base/check.h"
 #include "base/fields.h"
-#include "base/protocol.h"
 #include "cluster/meta/view.h"
 #include "engine/core.h"
 #include "engine/engine.h"
@@ -30,115 +29,71 @@ constexpr int64_t kDeputyMs = 3000;
 // A deputy refuses queries while it has so many unanswered calls for each group.
 constexpr size_t kMostCallsPerGroup = 4;
 
-class PositionSearch : public std::enable_shared_from_this<PositionSearch> {
- public:
-  PositionSearch(engine::InternalClient* asker, PositionQuery query,
-                 std::function<bool()> is_wanted, std::function<void(CutPositions)> done)
-      : asker_(asker),
-        core_(asker->core),
-        query_(std::move(query)),
-        is_wanted_(std::move(is_wanted)),
-        done_(std::move(done)) {}
+using engine::Task;
+using MomentAnswers = std::vector<resp::Reply>;
 
-  void Begin() {
-    const bool calms = query_.holds_commits && core_->AllRead(kProtocolWithDistributedTxns);
-    calms ? Calm() : Hold();
+// Sends CLUSTER MOMENT with these words to the leaders of all groups at once.
+Task<MomentAnswers> AskForMoment(engine::InternalClient& asker, const PositionQuery& query,
+                                 const std::vector<std::string>& words) {
+  const engine::CommandTable& table = asker.core->engine().commands();
+  const engine::Command& command = *table.FindSubcommand(*table.Find("cluster"), "moment");
+  std::vector<Task<resp::Reply>> questions;
+  for (const PositionQuery::Group& group : query.groups) {
+    std::vector<std::string> request = {"CLUSTER", "MOMENT", std::to_string(group.id)};
+    request.append_range(words);
+    if (words[0] == "HOLD" && group.keeps_view) request.emplace_back("KEEP");
+    questions.push_back(asker.AskOn(group.id, command, std::move(request)));
   }
+  return engine::All(std::move(questions));
+}
 
- private:
-  using Answers = std::vector<resp::Reply>;
-  using Step = void (PositionSearch::*)(const Answers&);
-
-  // Asks the leaders of all groups at once. `next` runs when all have answered.
-  void AskAll(const std::vector<std::string>& words, Step next) {
-    if (!is_wanted_()) return Finish({});
-    const engine::CommandTable& table = core_->engine().commands();
-    const engine::Command& command = *table.FindSubcommand(*table.Find("cluster"), "moment");
-    const auto answers = std::make_shared<Answers>();
-    asked_ms_ = core_->clock().MonotonicMs();
-    for (const PositionQuery::Group& group : query_.groups) {
-      std::vector<std::string> request = {"CLUSTER", "MOMENT", std::to_string(group.id)};
-      request.insert(request.end(), words.begin(), words.end());
-      if (words[0] == "HOLD" && group.keeps_view) request.emplace_back("KEEP");
-      asker_->CallOn(group.id, command, std::move(request),
-                     [self = shared_from_this(), answers, next](const resp::Reply& reply) {
-                       answers->push_back(reply);
-                       const bool has_all = answers->size() == self->query_.groups.size();
-                       if (has_all && self->done_ != nullptr) ((*self).*next)(*answers);
-                     });
-    }
-  }
-
-  void Calm() {
-    calm_ms_ = kCalmMs + 2 * trip_ms_;
-    AskAll({"CALM", std::to_string(calm_ms_)}, &PositionSearch::TakeCalm);
-  }
-
-  void TakeCalm(const Answers& answers) {
-    const int64_t took_ms = core_->clock().MonotonicMs() - asked_ms_;
-    // A single node has no distance, however slowly its cores answer.
-    const int64_t longest_ms = core_->engine().in_cluster() ? kLongestTripMs : 0;
-    trip_ms_ = std::min(took_ms, calm_rounds_ == 0 ? longest_ms : trip_ms_);
-    ++calm_rounds_;
+// Waits until no distributed transaction is prepared. Returns the shortest round trip to the
+// leaders, in milliseconds. Nullopt: they haven't become calm.
+Task<std::optional<int64_t>> AwaitCalm(engine::InternalClient& asker, const PositionQuery& query) {
+  engine::Core& core = *asker.core;
+  // A single node has no distance, however slowly its cores answer.
+  const int64_t longest_ms = core.engine().in_cluster() ? kLongestTripMs : 0;
+  int64_t trip_ms = 0;
+  for (int round = 0; round < kCalmRounds; ++round) {
+    const int64_t calm_ms = kCalmMs + 2 * trip_ms;
+    const int64_t asked_ms = core.clock().MonotonicMs();
+    const MomentAnswers answers =
+        co_await AskForMoment(asker, query, {"CALM", std::to_string(calm_ms)});
+    trip_ms = std::min(core.clock().MonotonicMs() - asked_ms, round == 0 ? longest_ms : trip_ms);
     const bool is_calm = std::ranges::all_of(
         answers, [](const resp::Reply& one) { return !one.is_error() && one.integer == 0; });
-    const bool lasts_until_hold = 2 * trip_ms_ <= calm_ms_;
-    if (is_calm && lasts_until_hold) return Hold();
-    if (calm_rounds_ == kCalmRounds) return Finish({});
-    core_->RunAfter(kCalmPauseMs, [self = shared_from_this()] { self->Calm(); });
+    const bool lasts_until_hold = 2 * trip_ms <= calm_ms;
+    if (is_calm && lasts_until_hold) co_return trip_ms;
+    co_await engine::Sleep(core, kCalmPauseMs);
   }
+  co_return std::nullopt;
+}
 
-  void Hold() {
-    const int64_t hold_ms = query_.holds_commits ? kHoldMs + 2 * trip_ms_ : 0;
-    if (hold_ms > 0) {
-      // The leaders that have answered let go by then. While one is busy, stores have to go on.
-      core_->RunAfter(static_cast<uint64_t>(hold_ms + trip_ms_), [weak = weak_from_this()] {
-        if (const auto self = weak.lock()) self->Finish({});
-      });
-    }
-    AskAll({"HOLD", std::to_string(query_.holder), std::to_string(hold_ms)},
-           &PositionSearch::TakePositions);
+CutPositions ReadPositions(const MomentAnswers& answers) {
+  CutPositions positions;
+  for (const resp::Reply& answer : answers) {
+    if (answer.is_error()) return {};
+    CutPosition& position = positions.emplace_back();
+    position.index = static_cast<uint64_t>(answer.elements[0].integer);
+    position.term = static_cast<uint64_t>(answer.elements[1].integer);
+    if (answer.elements.size() > 2) (void)ParseId(answer.elements[2].string, &position.keeper);
   }
+  return positions;
+}
 
-  void TakePositions(const Answers& answers) {
-    for (const resp::Reply& answer : answers) {
-      if (answer.is_error()) {
-        positions_.clear();
-        break;
-      }
-      CutPosition& position = positions_.emplace_back();
-      position.index = static_cast<uint64_t>(answer.elements[0].integer);
-      position.term = static_cast<uint64_t>(answer.elements[1].integer);
-      if (answer.elements.size() > 2) (void)ParseId(answer.elements[2].string, &position.keeper);
-    }
-    if (!query_.holds_commits) return Finish(std::move(positions_));
-    // Also after a failure, so that no write waits for the end of kHoldMs.
-    AskAll({"RELEASE", std::to_string(query_.holder)}, &PositionSearch::TakeReleases);
-  }
-
-  void TakeReleases(const Answers& answers) {
-    // Otherwise a client may have heard of a commit before all positions were known.
-    const bool have_held = std::ranges::all_of(
-        answers, [](const resp::Reply& one) { return !one.is_error() && one.integer != 0; });
-    Finish(have_held ? std::move(positions_) : CutPositions());
-  }
-
-  void Finish(CutPositions positions) {
-    CHECK(positions.empty() || positions.size() == query_.groups.size());
-    if (done_ != nullptr) std::exchange(done_, nullptr)(std::move(positions));
-  }
-
-  engine::InternalClient* const asker_;
-  engine::Core* const core_;
-  const PositionQuery query_;
-  const std::function<bool()> is_wanted_;
-  std::function<void(CutPositions)> done_;  // null when it was called
-  int64_t asked_ms_ = 0;                    // when the last round began; monotonic
-  int calm_rounds_ = 0;                     // that were answered
-  int64_t trip_ms_ = 0;                     // the shortest of these
-  int64_t calm_ms_ = 0;                     // what the last one has asked for
-  CutPositions positions_;
-};
+Task<CutPositions> HoldAndRelease(engine::InternalClient& asker, const PositionQuery& query,
+                                  int64_t hold_ms) {
+  const std::string holder = std::to_string(query.holder);
+  const CutPositions positions =
+      ReadPositions(co_await AskForMoment(asker, query, {"HOLD", holder, std::to_string(hold_ms)}));
+  if (!query.holds_commits) co_return positions;
+  // Also after a failure, so that no write waits for the end of kHoldMs.
+  const MomentAnswers releases = co_await AskForMoment(asker, query, {"RELEASE", holder});
+  // Otherwise a client may have heard of a commit before all positions were known.
+  const bool have_held = std::ranges::all_of(
+      releases, [](const resp::Reply& one) { return !one.is_error() && one.integer != 0; });
+  co_return have_held ? positions : CutPositions();
+}
 
 template <typename Fields>
 Status ReadWholeItem(std::string_view bytes, Fields* fields) {
@@ -149,11 +104,17 @@ Status ReadWholeItem(std::string_view bytes, Fields* fields) {
 
 }  // namespace
 
-void FindPositions(engine::InternalClient* asker, PositionQuery query,
-                   std::function<bool()> is_wanted, std::function<void(CutPositions)> done) {
+Task<CutPositions> FindPositions(engine::InternalClient& asker, PositionQuery query) {
   CHECK(!query.groups.empty());
-  std::make_shared<PositionSearch>(asker, std::move(query), std::move(is_wanted), std::move(done))
-      ->Begin();
+  if (!query.holds_commits) co_return co_await HoldAndRelease(asker, query, /*hold_ms=*/0);
+  const std::optional<int64_t> trip_ms = co_await AwaitCalm(asker, query);
+  if (!trip_ms.has_value()) co_return CutPositions();
+  const int64_t hold_ms = kHoldMs + 2 * *trip_ms;
+  // The leaders that have answered let go by then. While one is busy, stores have to go on.
+  const auto limit_ms = static_cast<uint64_t>(hold_ms + *trip_ms);
+  const std::optional<CutPositions> positions =
+      co_await engine::Within(*asker.core, limit_ms, HoldAndRelease(asker, query, hold_ms));
+  co_return positions.value_or(CutPositions());
 }
 
 void CutDeputy::Ask(raft::NodeId node, const PositionQuery& query,
@@ -171,7 +132,7 @@ Status CutDeputy::OnItem(const transport::PeerLink& link, transport::ItemKind ki
   if (kind == transport::ItemKind::kAskPositions) {
     PositionQuery query;
     RETURN_IF_ERROR(ReadWholeItem(bytes, &query));
-    Answer(link.node(), std::move(query));
+    core_->Spawn(Answer(link.node(), std::move(query)));
     return Status::Ok();
   }
   std::pair<uint64_t, CutPositions> answer;
@@ -180,24 +141,19 @@ Status CutDeputy::OnItem(const transport::PeerLink& link, transport::ItemKind ki
   return Status::Ok();
 }
 
-void CutDeputy::Answer(raft::NodeId node, PositionQuery query) {
-  const auto send = [this, node, holder = query.holder](CutPositions positions) {
-    std::string bytes;
-    AppendFields(&bytes, std::pair(holder, std::move(positions)));
-    core_->transport()->Send(node, transport::ItemKind::kPositions, bytes);
-  };
+Task<> CutDeputy::Answer(raft::NodeId node, PositionQuery query) {
   // One of the two nodes may not have heard of a split yet.
   const bool has_same_groups =
       std::ranges::equal(query.groups, core_->engine().map().groups(), {},
                          &PositionQuery::Group::id, &engine::SlotMap::Row::id);
-  if (!has_same_groups || asker_.pending() >= kMostCallsPerGroup * query.groups.size()) {
-    return send({});
+  const bool has_room = asker_.pending() < kMostCallsPerGroup * query.groups.size();
+  std::optional<CutPositions> positions;
+  if (has_same_groups && has_room && !core_->draining()) {
+    positions = co_await engine::Within(*core_, kDeputyMs, FindPositions(asker_, query));
   }
-  const int64_t until_ms = core_->clock().MonotonicMs() + kDeputyMs;
-  const auto is_wanted = [this, until_ms] {
-    return !core_->draining() && core_->clock().MonotonicMs() < until_ms;
-  };
-  FindPositions(&asker_, std::move(query), is_wanted, send);
+  std::string bytes;
+  AppendFields(&bytes, std::pair(query.holder, positions.value_or(CutPositions())));
+  core_->transport()->Send(node, transport::ItemKind::kPositions, bytes);
 }
 
 void CutDeputy::Finish(uint64_t holder, CutPositions positions) {

@@ -20,6 +20,7 @@
 
 #include "base/status.h"
 #include "dispatch/internal_client.h"
+#include "engine/task.h"
 #include "raft/types.h"
 #include "transport/peer_link.h"
 
@@ -47,10 +48,8 @@ struct CutPosition {
 // In the order of the query's groups. Empty: the attempt has failed, and another may succeed.
 using CutPositions = std::vector<CutPosition>;
 
-// Asks the leaders from this node, and calls `done` once. No further step is begun when `is_wanted`
-// returns false. REQUIRES: this node knows all groups.
-void FindPositions(engine::InternalClient* asker, PositionQuery query,
-                   std::function<bool()> is_wanted, std::function<void(CutPositions)> done);
+// Asks the leaders from this node. REQUIRES: it knows all groups.
+engine::Task<CutPositions> FindPositions(engine::InternalClient& asker, PositionQuery query);
 
 // Both ends of a query that another node carries out.
 class CutDeputy {
@@ -58,7 +57,6 @@ class CutDeputy {
   explicit CutDeputy(engine::Core* first) : core_(first), asker_(first) {}
 
   // Sends the query to `node`, and calls `done` once, also if that node stays silent.
-  // REQUIRES: `node` speaks kProtocolWithCutDeputy.
   void Ask(raft::NodeId node, const PositionQuery& query, std::function<void(CutPositions)> done);
   // Takes an item kAskPositions or kPositions.
   Status OnItem(const transport::PeerLink& link, transport::ItemKind kind, std::string_view bytes);
@@ -69,7 +67,7 @@ class CutDeputy {
     std::function<void(CutPositions)> done;
   };
 
-  void Answer(raft::NodeId node, PositionQuery query);
+  engine::Task<> Answer(raft::NodeId node, PositionQuery query);
   void Finish(uint64_t holder, CutPositions positions);
 
   engine::Core* const core_;

@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "base/protocol.h"
 #include "dispatch/internal_client.h"
 #include "engine/core.h"
 #include "engine/engine.h"
@@ -29,8 +28,7 @@ void FollowerEviction::Tick(engine::Core& core, const View& view) {
   Side& side = sides_[core.number()];
   const uint64_t limit = core.config().maxmemory_bytes;
   const bool needs_help = view.plans.has_places() || core.config().cache_databases != 0;
-  const bool is_on =
-      limit != 0 && needs_help && core.MayEvict() && view.version >= kProtocolWithFollowerQuestions;
+  const bool is_on = limit != 0 && needs_help && core.MayEvict();
   const int64_t now_ms = core.clock().MonotonicMs();
   std::erase_if(side.asked, [&core](const auto& one) {
     return core.engine().map().IsSealed(one.first) && one.second.client->pending() == 0;

@@ -52,7 +52,6 @@ void SeatKeeper::Tick(const View& view) {
   if (core_->redirect_after_removal) return Enter(Phase::kIdle);
   if (phase_ == Phase::kIdle && IsToVacate(view)) Enter(Phase::kDraining);
   if (phase_ != Phase::kIdle) Advance(view);
-  if (view.version < kVersionWithSentinelSeat) return;
   if (!view.plans.has_sentinel_clients) {
     if (was_asked_.load(std::memory_order_relaxed)) Write(view, SentinelSeat());
   } else if (core_->engine().meta().ready()) {

@@ -44,10 +44,9 @@ Status ParseInteger(const Option& option, std::string_view text, int64_t* value)
 
 Status ParseMemory(const Option& option, std::string_view text, uint64_t* value) {
   if (!ReadSize(text, value)) return Status::InvalidArgument(std::string(kNoMemory));
-  const bool too_large =
-      (option.flags & kCapped) == 0 && *value > static_cast<uint64_t>(option.max);
-  return *value < static_cast<uint64_t>(option.min) || too_large ? OutOfRange(option)
-                                                                 : Status::Ok();
+  const bool is_in_range =
+      *value >= static_cast<uint64_t>(option.min) && *value <= static_cast<uint64_t>(option.max);
+  return is_in_range ? Status::Ok() : OutOfRange(option);
 }
 
 // Bytes as they are, percent as a negative number.
@@ -230,20 +229,6 @@ Status SetOption(Config* config, const Option& option, std::string_view value) {
       option.field);
 }
 
-std::vector<std::string> CapOptions(Config* config) {
-  std::vector<std::string> changes;
-  for (const Option& option : Options()) {
-    if ((option.flags & kCapped) == 0) continue;
-    uint64_t& value = config->*std::get<uint64_t Config::*>(option.field);
-    const auto max = static_cast<uint64_t>(option.max);
-    if (value <= max) continue;
-    changes.push_back(std::string(option.name) + " is " + WithUnit(max) + " instead of " +
-                      WithUnit(value) + ": more is not possible");
-    value = max;
-  }
-  return changes;
-}
-
 std::string GetOption(const Config& config, const Option& option) {
   return std::visit(
       [&](const auto& field) -> std::string {
@@ -320,8 +305,7 @@ Result<Config> ChangeOptions(const Config& now, std::span<const std::string_view
     }
   }
   for (size_t i = 0; i < options.size(); i++) {
-    Status status = SetOption(&changed, *options[i], arguments[2 * i + 1]);
-    if (status.ok() && !CapOptions(&changed).empty()) status = OutOfRange(*options[i]);
+    const Status status = SetOption(&changed, *options[i], arguments[2 * i + 1]);
     if (!status.ok()) {
       return Status::InvalidArgument(ConfigSetFailed(options[i]->name, status.message()));
     }

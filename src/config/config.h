@@ -325,10 +325,9 @@ enum OptionFlags : uint32_t {
   kList = 1 << 6,       // several values separated by blanks
   kShared = 1 << 7,     // in a cluster CONFIG SET changes it on all nodes
   kTls = 1 << 8,        // setting it, to the same value as well, has certificates read anew
-  kCapped = 1 << 9,     // kMemory: CapOptions lowers what is above `max`; CONFIG SET refuses it
-  kNeeded = 1 << 10,    // fixed, and who wants another value must not be served without it
-  kFounding = 1 << 11,  // kShared, and a node's own value counts only when it founds a cluster
-  kOfUser = 1 << 12,    // a rule of the default user, so CONFIG SET changes it on all nodes, too
+  kNeeded = 1 << 9,     // fixed, and who wants another value must not be served without it
+  kFounding = 1 << 10,  // kShared, and a node's own value counts only when it founds a cluster
+  kOfUser = 1 << 11,    // a rule of the default user, so CONFIG SET changes it on all nodes, too
 };
 
 // How a kSpecial option is read and printed. `set` null: the value follows from other options or
@@ -371,11 +370,6 @@ const Option* FindOption(std::string_view name);
 // the start of the process: kAtStart options are set too. On failure nothing changed and the
 // message is Redis's reason, without the option's name ("argument must be a memory value").
 Status SetOption(Config* config, const Option& option, std::string_view value);
-
-// Lowers kCapped options to their `max`, which earlier versions didn't have: a configuration that
-// is in use goes on working. Returns a line for the log for each that was above it. For the start
-// of the process.
-std::vector<std::string> CapOptions(Config* config);
 
 // The value as CONFIG GET answers it (memory in bytes).
 std::string GetOption(const Config& config, const Option& option);

@@ -724,7 +724,7 @@ constexpr Option kOptions[] = {
      .default_value = "256mb", .unit = "bytes",
      .meaning = "What the scripts of one core may hold in Lua; one that needs more ends with an "
                 "error.",
-     .flags = kRuntime | kCapped, .min = 4 * kMiB, .max = 1024 * kMiB, .field = &Config::script_memory_bytes},
+     .flags = kRuntime, .min = 4 * kMiB, .max = 1024 * kMiB, .field = &Config::script_memory_bytes},
     {.section = kScripts, .name = "script-cache-size", .type = OptionType::kMemory,
      .default_value = "64mb", .unit = "bytes",
      .meaning = "Scripts that this node keeps for EVALSHA. Beyond that those that were used longest "

@@ -162,19 +162,6 @@ namespace {
 
 // ---- MULTI
 
-// Notes which partition the transaction runs on. False when it would need several that can't run it
-// together.
-bool NotePartition(Client* client, const Destination& where) {
-  if (!where.any_key && where.of_keys.empty()) return true;
-  Destination& all = client->queued_at;
-  const bool same = !where.is_multi_partition() && !all.is_multi_partition() &&
-                    (all.of_keys.empty() || all.of_keys[0] == where.of_keys[0]);
-  if (!same && !client->core->WhyNoNewRecords().empty()) return false;
-  all.any_key |= where.any_key;
-  for (const uint32_t id : where.of_keys) all.Add(id);
-  return true;
-}
-
 // Whether a transaction that needs memory can't get it. Eviction makes room for its queue, unless
 // that alone is larger than maxmemory.
 bool LacksMemoryToQueue(const Client& client) {
@@ -206,10 +193,8 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
     Reject(client, &command, "ERR transaction is too large");
     return;
   }
-  if (!NotePartition(client, where)) {
-    Reject(client, &command, kCrossSlot);
-    return;
-  }
+  client->queued_at.any_key |= where.any_key;
+  for (const uint32_t id : where.of_keys) client->queued_at.Add(id);
   constexpr size_t kUsualCommands = 4;
   client->queued.reserve(kUsualCommands);
   client->queued.push_back({&command, OwnedArgs(args), client->next_db()});

@@ -42,13 +42,13 @@ Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most);
 
 // Runs what MULTI queued as one transaction: all that EXEC does after its checks. Clears the
 // client's transaction state.
-void RunTransaction(Client* client, const Command& exec);
+void RunTransaction(Client* client);
 // Whether commands of a transaction run on the client's core, while its reply is put together.
 bool HasSessionCommands(const std::vector<QueuedCommand>& queued);
 // Ends MULTI and forgets what was queued (not WATCH).
 void ResetTransaction(Client* client);
 // WATCH for the keys args[1…]; replies.
-void WatchKeys(Client* client, Args args, const Command& watch);
+void WatchKeys(Client* client, Args args);
 // Forgets all watched keys.
 void UnwatchAll(Client* client);
 

@@ -10,7 +10,6 @@
 #include "access/acl_check.h"
 #include "base/check.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gated_reply.h"
@@ -63,8 +62,7 @@ bool MayPublishOnPartition(const Client& client, const std::vector<QueuedCommand
   const auto needs_session = [&client](const QueuedCommand& queued) {
     return Publishes(queued) ? !MayRun(client, queued) : queued.command->has(kPubsub);
   };
-  return std::ranges::any_of(all, Publishes) && std::ranges::none_of(all, needs_session) &&
-         client.core->AllRead(kProtocolWithOrderedMessages);
+  return std::ranges::any_of(all, Publishes) && std::ranges::none_of(all, needs_session);
 }
 
 // A script's messages leave its partition at the commit, before session commands run. So if a
@@ -498,7 +496,7 @@ bool HasSessionCommands(const std::vector<QueuedCommand>& queued) {
   });
 }
 
-void RunTransaction(Client* client, const Command& exec) {
+void RunTransaction(Client* client) {
   auto transaction = std::make_shared<TransactionRequest>();
   transaction->queued = std::move(client->queued);
   SetDatabases(*client, &transaction->queued);
@@ -519,9 +517,6 @@ void RunTransaction(Client* client, const Command& exec) {
       return ReplyTransaction(client, *transaction, nullptr, nullptr, {});
     case Way::kMultiPartition:
       return RunMultiPartitionExec(client, transaction, where, once);
-    case Way::kRefused:
-      client->core->forwarding().Unwatch(std::move(transaction->watched));
-      return Reject(client, &exec, kCrossSlot);
     case Way::kHere:
       // Then no part of the reply leaves before the commit (AwaitsCommit), so it can run again. But
       // with ONCE the commands on the partition are part of its name.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <ranges>
 
 #include "base/check.h"
 #include "base/numbers.h"
@@ -24,11 +25,10 @@ size_t ElementLength(std::string_view reply) {
   return reply[0] == '$' && number >= 0 ? length + static_cast<size_t>(number) + 2 : length;
 }
 
-// What one partition gets of the request, and which of the request's keys those are.
+// What one partition gets of the request.
 struct Part {
   uint32_t partition;
   OwnedArgs args;
-  std::vector<size_t> order;  // positions of its keys among all keys
 };
 
 struct Spread {
@@ -36,7 +36,6 @@ struct Spread {
   int protocol;
   uint64_t client;
   uint64_t slot;
-  size_t keys = 0;
   std::vector<Part> parts;
   std::vector<std::string> replies;
   size_t missing = 0;
@@ -45,56 +44,53 @@ struct Spread {
   bool is_atomic = false;  // it has one part, which runs on all partitions that it needs
 };
 
-std::string MergeArraysInOrder(const Spread& spread) {
-  std::vector<std::string_view> elements(spread.keys);
-  for (size_t p = 0; p < spread.parts.size(); ++p) {
+// The keys of a request that are in one partition.
+struct KeysOfPartition {
+  std::vector<std::string_view> args;  // the request for only these
+  std::vector<size_t> order;           // their positions among all keys
+  std::string reply;
+};
+using KeysByPartition = std::map<uint32_t, KeysOfPartition>;
+
+// REQUIRES: the request has nothing but keys.
+KeysByPartition SplitByKey(const SlotMap& map, Args args) {
+  KeysByPartition parts;
+  for (const auto [position, key] : std::views::enumerate(args.subspan(1))) {
+    KeysOfPartition& part = parts[map.OfKey(key).id];
+    if (part.args.empty()) part.args.push_back(args[0]);
+    part.args.push_back(key);
+    part.order.push_back(static_cast<size_t>(position));
+  }
+  return parts;
+}
+
+std::string MergeArraysInOrder(const KeysByPartition& parts, size_t keys, int protocol) {
+  std::vector<std::string_view> elements(keys);
+  for (const auto& [partition, part] : parts) {
     size_t header;
-    ReplyNumber(spread.replies[p], &header);
-    std::string_view rest = std::string_view(spread.replies[p]).substr(header);
-    for (const size_t at : spread.parts[p].order) {
+    ReplyNumber(part.reply, &header);
+    std::string_view rest = std::string_view(part.reply).substr(header);
+    for (const size_t at : part.order) {
       const size_t length = ElementLength(rest);
       elements[at] = rest.substr(0, length);
       rest.remove_prefix(length);
     }
   }
   std::string merged;
-  resp::Writer(&merged, spread.protocol).Array(elements.size());
+  resp::Writer(&merged, protocol).Array(elements.size());
   for (const std::string_view element : elements) merged.append(element);
   return merged;
 }
 
-std::string MergeParts(const Spread& spread) {
-  const std::string_view error = spread.command->has(kWrite) ? WhyNotWhole(spread.replies) : "";
-  if (!error.empty()) return PeerReply::Error(error).TakeBytes();
-  const bool in_order = spread.command->merge == Merge::kArrayInKeyOrder;
-  const auto fails = [](const std::string& reply) { return reply[0] == '-'; };
-  if (in_order && std::none_of(spread.replies.begin(), spread.replies.end(), fails)) {
-    return MergeArraysInOrder(spread);
+std::string MergeKeyReplies(const Command& command, KeysByPartition parts, size_t keys,
+                            int protocol) {
+  const auto fails = [](const auto& one) { return one.second.reply.starts_with('-'); };
+  if (command.merge == Merge::kArrayInKeyOrder && std::ranges::none_of(parts, fails)) {
+    return MergeArraysInOrder(parts, keys, protocol);
   }
-  return MergeReplies(*spread.command, spread.protocol, spread.slot, spread.replies);
-}
-
-// Splits the arguments by the partition of each key; what stands between two keys (MSET's values)
-// goes with the key before it.
-void SplitByKey(const Engine& engine, Args args, const std::vector<int>& positions,
-                Spread* spread) {
-  const auto step = static_cast<size_t>(spread->command->keys.step);
-  struct Share {
-    std::vector<std::string_view> args;
-    std::vector<size_t> order;
-  };
-  std::map<uint32_t, Share> shares;  // by partition
-  for (size_t k = 0; k < positions.size(); ++k) {
-    const auto at = static_cast<size_t>(positions[k]);
-    Share& share = shares[engine.map().OfKey(args[at]).id];
-    if (share.args.empty()) share.args.push_back(args[0]);
-    for (size_t i = 0; i < step; ++i) share.args.push_back(args[at + i]);
-    share.order.push_back(k);
-  }
-  spread->keys = positions.size();
-  for (auto& [partition, share] : shares) {
-    spread->parts.push_back({partition, OwnedArgs(share.args), std::move(share.order)});
-  }
+  std::vector<std::string> replies;
+  for (auto& [partition, part] : parts) replies.push_back(std::move(part.reply));
+  return MergeReplies(command, protocol, 0, replies);
 }
 
 void SendParts(Client* client, const std::shared_ptr<Spread>& spread);
@@ -112,8 +108,11 @@ void TakePart(Core* home, const std::shared_ptr<Spread>& spread, size_t i, PeerR
   if (owner == nullptr) return;
   const bool is_outdated =
       std::ranges::count(spread->replies, PeerReply::Error(kReshaped).TakeBytes()) > 0;
-  if (is_outdated && spread->keys == 0) return SendParts(owner, spread);
-  if (spread->then == nullptr) return owner->ReplyArrived(spread->slot, MergeParts(*spread));
+  if (is_outdated) return SendParts(owner, spread);
+  if (spread->then == nullptr) {
+    return owner->ReplyArrived(spread->slot, MergeReplies(*spread->command, spread->protocol,
+                                                          spread->slot, spread->replies));
+  }
   // An answer may come from code that is using a partition, and `then` may lock cores.
   home->Post(home->number(), [home, spread] {
     Client* const client = home->FindClient(spread->client);
@@ -133,11 +132,11 @@ void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
                                &client->key_positions)
                    .Partitions(node.map());
     spread->parts.clear();
-    spread->parts.push_back({together.front(), OwnedArgs(spread->whole.args()), {}});
-  } else if (spread->keys == 0) {
+    spread->parts.push_back({together.front(), OwnedArgs(spread->whole.args())});
+  } else {
     spread->parts.clear();
     for (const SlotMap::Row& row : home->engine().map().partitions()) {
-      spread->parts.push_back({row.id, OwnedArgs(spread->whole.args()), {}});
+      spread->parts.push_back({row.id, OwnedArgs(spread->whole.args())});
     }
   }
   const size_t parts = spread->missing = spread->parts.size();
@@ -271,35 +270,31 @@ void Scan(Client* client, const Command& command, Args args) {
 bool ReadFromCopies(Client* client, const Command& command, Args args) {
   Core* const home = client->core;
   const int64_t begin_ns = home->clock().MonotonicNs();
-  Spread spread;
-  spread.command = &command;
-  spread.protocol = client->protocol;
-  spread.slot = 0;
-  SplitByKey(home->engine(), args, client->key_positions, &spread);
+  KeysByPartition parts = SplitByKey(home->engine().map(), args);
   std::vector<uint32_t> cores;
-  for (const Part& part : spread.parts)
-    cores.push_back(home->engine().map().Get(part.partition).core);
+  for (const auto& [id, part] : parts) cores.push_back(home->engine().map().Get(id).core);
   std::vector<uint32_t> locked = cores;
   std::ranges::sort(locked);
   locked.erase(std::unique(locked.begin(), locked.end()), locked.end());
   if (Tracking::Remembers(*client)) home->tracking().Remember(client, command, args);
   home->LockCores(locked);
   std::vector<Partition*> copies;
-  for (size_t i = 0; i < cores.size(); ++i) {
+  for (const auto [id, core] : std::views::zip(std::views::keys(parts), cores)) {
     // The map may have changed while this thread waited for the locks.
-    if (!home->engine().map().Serves(spread.parts[i].partition)) return false;
-    copies.push_back(home->engine().core(cores[i]).FindPartition(spread.parts[i].partition));
+    if (!home->engine().map().Serves(id)) return false;
+    copies.push_back(home->engine().core(core).FindPartition(id));
   }
   if (!CopyProgress::ShowWholeTransactions(copies)) return false;
   Caller caller;
   caller.protocol = client->protocol;
   caller.no_touch = client->no_touch;
-  if (client->no_evict) caller.no_evict = CallerOf(*client).no_evict;
-  for (size_t i = 0; i < copies.size(); ++i) {
-    const Request part{&command, spread.parts[i].args.args(), client->db};
-    if (!copies[i]->reads().ReadPart(part, caller, &spread.replies.emplace_back())) return false;
+  caller.no_evict = client->no_evict;
+  for (const auto [copy, part] : std::views::zip(copies, std::views::values(parts))) {
+    const Request request{&command, part.args, client->db};
+    if (!copy->reads().ReadPart(request, caller, &part.reply)) return false;
   }
-  const std::string reply = MergeParts(spread);
+  const std::string reply =
+      MergeKeyReplies(command, std::move(parts), args.size() - 1, client->protocol);
   client->replies.Begin(nullptr)->append(reply);
   FinishReply(client);
   ++home->stats()->follower_reads;
@@ -318,8 +313,8 @@ void AskAtOneMoment(Client* client, const Command& command, Args args, OnParts t
   SendParts(client, spread);
 }
 
-void RunOnManyPartitions(Client* client, const Command& command, Args args) {
-  const Engine& engine = client->core->engine();
+void RunOnEachPartition(Client* client, const Command& command, Args args) {
+  CHECK(!command.runs_on_keys());
   if (command.route == Route::kByCursor) {
     Scan(client, command, args);
     return;
@@ -329,13 +324,9 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args) {
   spread->protocol = client->protocol;
   spread->client = client->id;
   spread->slot = ReserveReply(client);
-  if (command.route == Route::kMultiPartition) {
-    SplitByKey(engine, args, client->key_positions, spread.get());
-  } else {
-    // Children that are asked anew must not see what the client asks for after it.
-    spread->whole = OwnedArgs(args);
-    client->HoldUntilReply(spread->slot);
-  }
+  spread->whole = OwnedArgs(args);
+  // Children that are asked anew must not see what the client asks for after it.
+  client->HoldUntilReply(spread->slot);
   SendParts(client, spread);
 }
 

@@ -20,14 +20,13 @@
 
 namespace holdfast::engine {
 
-// Runs a command whose keys span partitions, or that concerns the whole keyspace, and merges the
-// replies as command.merge says. Not atomic across partitions. REQUIRES: Client::key_positions are
-// those of FindDestination.
-void RunOnManyPartitions(Client* client, const Command& command, Args args);
+// Runs a command that concerns the whole keyspace, and merges the replies as command.merge says.
+// Not atomic across partitions.
+void RunOnEachPartition(Client* client, const Command& command, Args args);
 
 // Answers a read such as MGET from this node's copies of its partitions, at one moment and however
 // old they are. False, and nothing is answered, if a leader is needed. REQUIRES: the command's
-// route is kMultiPartition; Client::key_positions are those of FindDestination.
+// route is kMultiPartition.
 [[nodiscard]] bool ReadFromCopies(Client* client, const Command& command, Args args);
 
 // Runs the command on each partition by itself. `then` gets their replies, unless the client is

@@ -32,6 +32,16 @@ void InternalClient::CallOn(uint32_t partition, const Command& command,
   Run();
 }
 
+Task<resp::Reply> InternalClient::Ask(std::vector<std::string> args) {
+  return Await<resp::Reply>(*core, [&](auto give) { Call(std::move(args), std::move(give)); });
+}
+
+Task<resp::Reply> InternalClient::AskOn(uint32_t partition, const Command& command,
+                                        std::vector<std::string> args) {
+  return Await<resp::Reply>(
+      *core, [&](auto give) { CallOn(partition, command, std::move(args), std::move(give)); });
+}
+
 void InternalClient::Run() {
   while (!is_held() && started_ < calls_.size()) {
     if (heeds_load && core->Overloaded()) return core->WaitUntilCalm(this);

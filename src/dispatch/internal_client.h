@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/client/client.h"
+#include "engine/task.h"
 #include "resp/reply_parser.h"
 
 namespace holdfast::engine {
@@ -25,6 +26,10 @@ class InternalClient final : public Client {
   // all together if the command needs them.
   void CallOn(uint32_t partition, const Command& command, std::vector<std::string> args,
               absl::AnyInvocable<void(const resp::Reply&)> done);
+  // Call and CallOn, for a task.
+  Task<resp::Reply> Ask(std::vector<std::string> args);
+  Task<resp::Reply> AskOn(uint32_t partition, const Command& command,
+                          std::vector<std::string> args);
   // Calls without an answer yet.
   size_t pending() const { return calls_.size(); }
 

@@ -30,8 +30,6 @@ std::string WhyNotOnce(const Client& client, const Command& once, Args args, Onc
   if (const std::string_view error = ParseOnce(args, prefix); !error.empty()) {
     return std::string(error);
   }
-  const std::string_view why_not = client.core->WhyNoNewRecords();
-  if (!why_not.empty()) return std::string(why_not);
   const bool alone = args.size() == prefix->arguments;
   if (client.in_multi && !alone) return std::string(kOnceInMulti);
   if (alone && (!client.in_multi || !client.queued.empty())) return std::string(kOnceAlone);

@@ -98,10 +98,7 @@ struct Target {
       return true;
     case Way::kEachPartition:
       client->OvertakeKept();
-      RunOnManyPartitions(client, command, args);
-      return true;
-    case Way::kRefused:
-      Reject(client, &command, kCrossSlot);
+      RunOnEachPartition(client, command, args);
       return true;
     case Way::kTogether:
       break;  // see SimpleRun

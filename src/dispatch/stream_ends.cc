@@ -140,8 +140,6 @@ std::vector<EndPlace> FindStreamEnds(const Command& command, Args args) {
 }
 
 void NameStreamEnds(Core* core, Operation::Description* xread) {
-  // A leader before kProtocolWithWaited goes by the time: never less than a millisecond.
-  if (!xread->request.IsMultiPartition()) xread->request.waited_ms = 1;
   xread->prepare = [core](std::shared_ptr<Operation> own) { AskForEnds(core, std::move(own)); };
 }
 

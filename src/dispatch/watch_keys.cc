@@ -94,7 +94,7 @@ void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
 
 }  // namespace
 
-void WatchKeys(Client* client, Args args, const Command& watch) {
+void WatchKeys(Client* client, Args args) {
   Engine* engine = &client->core->engine();
   std::map<uint32_t, std::vector<WatchedKey>> wanted;  // by partition
   absl::flat_hash_set<std::pair<uint32_t, std::string_view>> known;
@@ -103,15 +103,6 @@ void WatchKeys(Client* client, Args args, const Command& watch) {
     if (!known.emplace(client->db, args[i]).second) continue;
     const uint32_t partition = engine->map().OfKey(args[i]).id;
     wanted[partition].push_back({client->db, std::string(args[i]), partition, 0});
-  }
-  const uint32_t first = !client->watched.empty() ? client->watched[0].partition
-                         : wanted.empty()         ? engine->map().first().id
-                                                  : wanted.begin()->first;
-  const auto is_another = [first](const auto& of_partition) { return of_partition.first != first; };
-  if (!client->core->WhyNoNewRecords().empty() &&
-      std::any_of(wanted.begin(), wanted.end(), is_another)) {
-    Reject(client, &watch, kCrossSlot);
-    return;
   }
   auto watching = std::make_shared<Watching>();
   std::vector<std::vector<WatchedKey>> elsewhere;

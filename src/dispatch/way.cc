@@ -16,29 +16,14 @@ bool RunsAtomically(const Command& command, const NodeFacts& node) {
   // SCRIPT KILL and its like have to reach partitions that a script keeps busy.
   if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
   if (!node.in_cluster) return true;
-  if (!node.is_upgraded) return false;
   // A command that only counts or lists keys isn't worth that leaders move, or stay together.
   return command.may_write() || command.runs_on_keys() || node.leads_all_alike;
 }
 
-// Nullopt: it runs on one partition after all.
-std::optional<Way> WayOnSeveral(const RequestFacts& request, const NodeFacts& node,
-                                bool may_read_copies) {
-  if (request.command == nullptr) return node.is_upgraded ? Way::kMultiPartition : Way::kRefused;
-  if (request.is_pinned) {
-    if (node.is_upgraded) return Way::kMultiPartition;
-    return std::nullopt;
-  }
-  const Command& command = *request.command;
+Way WayOnSeveral(const RequestFacts& request, const NodeFacts& node, bool may_read_copies) {
+  if (request.command == nullptr || request.is_pinned) return Way::kMultiPartition;
   if (may_read_copies && MayReadCopies(request, node)) return Way::kCopies;
-  if (RunsAtomically(command, node)) return Way::kMultiPartition;
-  if (!command.runs_on_keys())
-    return command.has(kOnlyAtomic) ? Way::kRefused : Way::kEachPartition;
-  // It only might use keys that it doesn't name. Its handler refuses those of other partitions.
-  if (request.key_partitions < 2) return std::nullopt;
-  // ONCE has one receipt, for the whole request.
-  const bool may_be_split = command.route == Route::kMultiPartition && !request.has_once;
-  return may_be_split ? Way::kEachPartition : Way::kRefused;
+  return RunsAtomically(*request.command, node) ? Way::kMultiPartition : Way::kEachPartition;
 }
 
 bool MayReadAsFollower(const RequestFacts& request, const NodeFacts& node) {
@@ -70,8 +55,7 @@ Way ChooseWay(const RequestFacts& request, const NodeFacts& node, std::optional<
   // The commands of an EXEC were queued by an earlier map. Their keys may have been split since.
   const bool may_be_split = request.command == nullptr && !request.is_pinned && node.is_replaced;
   if (request.has_several_partitions() || may_be_split) {
-    const std::optional<Way> way = WayOnSeveral(request, node, is_open(Way::kCopies));
-    if (way.has_value()) return *way;
+    return WayOnSeveral(request, node, is_open(Way::kCopies));
   }
   const Way way = WayOnOne(request, node);
   const bool is_at_once = way == Way::kHere || way == Way::kLockedCore;

@@ -20,7 +20,6 @@ enum class Way : uint8_t {
   kCopies,          // * a read of this node's copies, which it doesn't lead
   kMultiPartition,  // on all of them at one moment, as an Operation
   kEachPartition,   // on each by itself; the replies are merged
-  kRefused,         // with CROSSSLOT, since it can't be split and older nodes can't run it whole
 
   // ---- On one partition.
   kTogether,      // * as one of the next two, sharing their work with the rest of its pipeline
@@ -67,8 +66,6 @@ struct NodeFacts {
   bool has_busy_lane = false;  // this core's router has earlier requests for it
 
   // ---- Only for a request with several partitions, or whose partition is replaced.
-  // All nodes can read what a request over several partitions writes (Core::WhyNoNewRecords).
-  bool is_upgraded = false;
   bool leads_all_alike = false;  // it leads them all, and all partitions have the same voters
   bool follows_all = false;      // it has a copy of each that a key names, and leads none of these
 };

@@ -48,6 +48,7 @@ Core::~Core() {
   for (const auto& [id, client] : internal_clients_) {
     if (client->wait() != nullptr) client->LeaveWait();
   }
+  tasks_.clear();
   while (!internal_clients_.empty()) {
     internal_clients_.extract(internal_clients_.begin()).mapped()->Close("the node ends");
   }
@@ -295,6 +296,12 @@ void Core::RunAfter(uint64_t ms, absl::AnyInvocable<void()> task) {
     delayed_.erase(number);
   });
   delayed_.emplace(number, std::move(timer));
+}
+
+void Core::Spawn(Task<> task) {
+  if (task.has_ended()) return;
+  const auto kept = tasks_.insert(tasks_.end(), std::move(task));
+  kept->AtEnd([this, kept] { tasks_.erase(kept); });
 }
 
 Core& Core::CoreOf(uint32_t partition) { return engine_->CoreOf(partition); }

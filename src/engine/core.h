@@ -15,6 +15,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -33,6 +34,7 @@
 #include "engine/route/forwarding.h"
 #include "engine/stats/rates.h"
 #include "engine/store/snapshots.h"
+#include "engine/task.h"
 #include "net/event_loop.h"
 #include "net/mailbox.h"
 #include "net/send_ring.h"
@@ -126,6 +128,8 @@ class Core final : private CoreLoop,
   // ---- Time.
   // Runs `task` after `ms` milliseconds, unless the core ends before that.
   void RunAfter(uint64_t ms, absl::AnyInvocable<void()> task);
+  // Keeps the task until it ends, or the core does.
+  void Spawn(Task<> task);
   // See WakeAt.
   void ArmTick(int64_t at_ms);
 
@@ -320,6 +324,7 @@ class Core final : private CoreLoop,
   RateMeter rates_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<net::Timer>> delayed_;  // RunAfter's, by number
   uint64_t next_delayed_ = 0;
+  std::list<Task<>> tasks_;  // Spawn's
   std::atomic<bool> ready_{false};
   absl::AnyInvocable<void()> drained_;
 };

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/protocol.h"
 #include "base/rng.h"
 #include "engine/core.h"
 #include "engine/engine.h"
@@ -162,7 +161,7 @@ void Core::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
     if (map.Find(partition) == nullptr || map.IsSealed(partition)) {
       there.tracking().EverythingChanged();
       tell();
-    } else if (own->has_copy() || !there.AllRead(kProtocolWithPlans)) {
+    } else if (own->has_copy()) {
       own->reads().CatchUp(std::move(tell));
     } else {
       there.change_polls().CatchUp(partition, std::move(tell));

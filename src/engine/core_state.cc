@@ -146,9 +146,13 @@ void CoreState::ContinueLater(Partition* partition) {
   Post(number_, [partition] { partition->runs().Continue(); });
 }
 
+bool CoreState::AllRead(uint16_t version) const {
+  return common_version_ >= version || !engine_->in_cluster();
+}
+
 std::vector<Partition*> CoreState::AllPartitions() {
   std::vector<Partition*> all;
-  if (!engine_->map().is_divided() || !WhyNoNewRecords().empty()) return all;
+  if (!engine_->map().is_divided()) return all;
   // See Operation::MayRunLocal.
   const uint64_t family = engine_->map().first().standing->family();
   if (family == PartitionStanding::kGathered) return all;

@@ -28,6 +28,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hlc.h"
+#include "base/protocol.h"
 #include "config/config.h"
 #include "config/memory_budget.h"
 #include "engine/evictor.h"
@@ -115,8 +116,6 @@ class CoreState : public PartitionHost {
   void HearLeader(Partition* partition, raft::NodeId leader);
   // The recently changed keys, for nodes that have caching clients but no copy.
   ChangedKeys& changed_keys() { return changed_keys_; }
-  // Notes that some member can't read kProtocolWithNewRecords.
-  void NoteOldNode() { old_nodes_ = true; }
 
   // The large argument of the request that is being dispatched, and its buffer. A partition that
   // stores the argument may keep the buffer, and write around the argument. `buffer` is null if
@@ -175,9 +174,8 @@ class CoreState : public PartitionHost {
   bool MayEvict() const final;
   bool HasVictims(EvictionRank rank) const final;
   void TickSoon() final { WakeAt(1); }
-  std::string_view WhyNoNewRecords() const final;
   bool AllRead(uint16_t version) const final;
-  bool MayRunLocalTxn() const final { return WhyNoNewRecords().empty(); }
+  bool MayRunLocalTxn() const final { return true; }
   bool EvictElsewhere(Partition* asking, size_t max_keys) final {
     return evictor_.EvictElsewhere(asking, max_keys);
   }
@@ -281,8 +279,7 @@ class CoreState : public PartitionHost {
   ChangedKeys changed_keys_;
   Evictor evictor_{this};
   bool active_expire_ = true;
-  uint16_t common_version_ = 0;
-  bool old_nodes_ = false;
+  uint16_t common_version_ = kProtocolMin;
   int64_t wall_ms_ = 0;
   uint64_t wall_turn_ = UINT64_MAX;
   uint32_t wall_uses_ = 0;

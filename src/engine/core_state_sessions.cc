@@ -3,7 +3,6 @@
 #include <memory>
 #include <utility>
 
-#include "base/protocol.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "request/lease_questions.h"
@@ -11,8 +10,7 @@
 namespace holdfast::engine {
 
 void CoreState::AskSessions(Partition* asking, std::vector<data::SessionId> sessions) {
-  const auto questions = std::make_shared<LeaseQuestions>(engine_->map(), sessions,
-                                                          AllRead(kProtocolWithSessionSlots));
+  const auto questions = std::make_shared<LeaseQuestions>(engine_->map(), sessions);
   for (size_t i = 0; i < questions->parts().size(); ++i) {
     const LeaseQuestions::Part& part = questions->parts()[i];
     const std::vector<std::string_view> args(part.words.begin(), part.words.end());

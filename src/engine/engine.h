@@ -179,6 +179,11 @@ class Engine {
   template <typename T>
   void Gather(Core& home, std::function<T(Core&)> work,
               absl::AnyInvocable<void(std::vector<T>)> done);
+  // The same for a task, which may be destroyed before `work` runs.
+  template <typename T>
+  Task<std::vector<T>> Gather(Core& home, std::function<T(Core&)> work) {
+    return Await<std::vector<T>>(home, [&](auto give) { Gather<T>(home, std::move(work), give); });
+  }
 
   // Writes everything committed so far to the stores of all cores, durably; then `done` runs on
   // `home`, whose thread this is.

@@ -74,9 +74,6 @@ Status Engine::Load(const EnterCluster& enter) {
       fs, config_.dir, static_cast<uint32_t>(config_.partitions), config_.NewPartitions());
   if (!directory.ok()) return directory.status();
   directory_ = std::make_unique<storage::DataDirectory>(std::move(directory).value());
-  const Result<bool> recovering = directory_->IsRecovering();
-  if (!recovering.ok()) return recovering.status();
-  if (recovering.value()) return storage::InterruptedRecovery(config_.dir);
   RETURN_IF_ERROR(directory_->BeginUse());
   identity_ = directory_->identity();
   directory_path_ = directory_->path();

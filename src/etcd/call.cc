@@ -234,7 +234,7 @@ void Call::Send(int64_t revision, std::string_view rest) {
   header.set_cluster_id(identity.cluster_id != 0 ? identity.cluster_id : identity.node_id);
   header.set_member_id(identity.node_id);
   header.set_revision(revision);
-  header.set_raft_term(port().TermOf(prefix_));
+  header.set_raft_term(kSteadyTerm);
   // Fields may come one after the other.
   SendAsItIs(first.SerializeAsString().append(rest));
 }

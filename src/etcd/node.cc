@@ -97,7 +97,7 @@ void TellStatus(Call& call, pb::Nothing&) {
     response.set_leader(standing.leader());
     response.set_raftindex(copy.committed);
     response.set_raftappliedindex(copy.applied);
-    response.set_raftterm(call.port().TermOf(call.prefix()));
+    response.set_raftterm(kSteadyTerm);
     if (response.leader() == raft::kNoNode) response.add_errors(std::string(kNoLeader.text));
     if (copy.has_no_room) response.add_errors(std::string(kNoSpace.text));
     call.Answer(std::max<int64_t>(copy.revision, 1), response);

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/protocol.h"
 #include "engine/engine.h"
 #include "etcd/connection.h"
 #include "etcd/handlers.h"
@@ -23,11 +22,6 @@ constexpr int64_t kLeaderlessElections = 3;  // as etcd
 constexpr size_t kLargeReads = 8;
 constexpr size_t kMostSentBytes = size_t{32} << 20;
 constexpr size_t kSentOverhead = 512;
-// Patroni refuses a node whose term is below one that it has seen. A partition's term begins anew
-// at a split or merge, so clients get a constant: above the term of any partition, which nodes of
-// cluster version 5 tell, and within 31 bits.
-constexpr uint64_t kSteadyTerm = 1'000'000'000;
-
 }  // namespace
 
 std::string PrefixOf(const engine::Config& config, std::string_view user) {
@@ -107,11 +101,6 @@ void Port::Tick() {
   const int64_t now_ms = core_->clock().MonotonicMs();
   for (const auto& [key, connection] : connections_) connection->Tick(now_ms);
   for (const auto& command : std::exchange(to_repeat_, {})) SendUntilDone(command);
-  // A term that other cores or nodes have told counts here, too.
-  TermOf(PrefixOf(core_->config(), {}));
-  for (const auto& [user, name] : core_->config().etcd_keyspaces) {
-    TermOf(PrefixOf(core_->config(), user));
-  }
 }
 
 // ---- Keyspaces
@@ -145,15 +134,6 @@ bool Port::HasNoLeader(std::string_view prefix) const {
   // What a removed node has heard of leaders is out of date.
   if (core_->redirect_after_removal) return true;
   return core_->engine().map().OfKey(prefix).standing->leader() == raft::kNoNode;
-}
-
-uint64_t Port::TermOf(const std::string& prefix) {
-  if (core_->AllRead(kProtocolWithSteadyTerm)) return kSteadyTerm;
-  if (core_->WhyNoNewRecords() == engine::kVersionsUnknown) return 0;
-  // Older nodes tell the partition's term, and would be refused after a higher one.
-  const engine::PartitionStanding& standing = *core_->engine().map().OfKey(prefix).standing;
-  uint64_t& highest = highest_terms_[prefix];
-  return highest = std::max(highest, standing.term());
 }
 
 bool Port::HasLongHadNoLeader(const std::string& prefix) {

@@ -30,6 +30,11 @@ std::string PrefixOf(const engine::Config& config, std::string_view user);
 // Whether this error of a command asks for Port::MakeKeyspace. Any thread.
 bool IsNotMade(std::string_view error);
 
+// The raft_term that clients are told. Patroni refuses a node whose term is below one that it has
+// seen, and a partition's term begins anew at a split or merge. So it is a constant: above the term
+// of any partition, which releases up to 0.3.0 have told, and within 31 bits.
+inline constexpr uint64_t kSteadyTerm = 1'000'000'000;
+
 class Port {
  public:
   explicit Port(engine::Core* core);
@@ -56,8 +61,6 @@ class Port {
   bool HasNoLeader(std::string_view prefix) const;
   // For longer than an election takes. To be asked once a second.
   bool HasLongHadNoLeader(const std::string& prefix);
-  // The raft_term that clients of this keyspace are told. It never falls. 0: none is known.
-  uint64_t TermOf(const std::string& prefix);
 
   // For reads of many keys.
   Room* room() { return &room_; }
@@ -88,8 +91,7 @@ class Port {
     int64_t since_ms = 0;
     int64_t seen_ms = 0;
   };
-  std::map<std::string, Leaderless> leaderless_;   // by prefix; monotonic
-  std::map<std::string, uint64_t> highest_terms_;  // by prefix; see TermOf
+  std::map<std::string, Leaderless> leaderless_;  // by prefix; monotonic
   std::vector<CountedRange> counted_ranges_;
 
   Room room_;

@@ -2,14 +2,13 @@
 
 #include <absl/strings/escaping.h>
 
-#include <iterator>
+#include <ranges>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/log.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "data/history/history.h"
 #include "data/table.h"
 #include "dispatch/internal_client.h"
@@ -26,133 +25,96 @@ constexpr size_t kMostJoined = 1024;
 constexpr std::string_view kKeepNotThrough =
     "INDOUBT the history is made, but may not have taken in all keys: send HISTORY KEEP again";
 
+// The tasks below return the error for the client; empty: there is none.
+using engine::Task;
+
+// Runs `step` of HISTORY FILL on all keys with the prefix.
+Task<std::string> FillHistory(engine::InternalClient& client, std::string prefix,
+                              std::string step) {
+  const bool has_one_slot = data::HasHashTag(prefix);
+  uint64_t cursor = data::Table::SlotCursor(has_one_slot ? KeySlot(prefix) : 0);
+  while (true) {
+    // Cursors go by slots, and so hold in whichever partition has theirs by now.
+    const engine::SlotMap::Row row =
+        client.core->engine().map().OfSlot(data::Table::CursorSlot(cursor));
+    const resp::Reply reply = co_await client.Ask(
+        {"HISTORY", "FILL", std::to_string(row.id), prefix, std::to_string(cursor), step});
+    if (reply.string == engine::kReshaped) continue;
+    if (reply.is_error() || !ParseUint64(reply.string, &cursor)) co_return reply.string;
+    if (cursor != 0) continue;
+    if (has_one_slot || row.slots.last + 1U == kSlots) co_return std::string();
+    cursor = data::Table::SlotCursor(row.slots.last + 1);
+  }
+}
+
+Task<bool> MayHaveHistory(engine::InternalClient& client, std::string prefix) {
+  const uint32_t partition = client.core->engine().map().OfKey(prefix).id;
+  const resp::Reply reply =
+      co_await client.Ask({"HISTORY", "CLOSE", std::to_string(partition), prefix, "0"});
+  co_return reply.string != engine::kNoHistory&& reply.string != engine::kHistoryNotReady;
+}
+
+std::string ErrorOfOpenHistory(const std::string& cause) {
+  const bool is_of_leaders = cause.starts_with("TRYAGAIN ") || cause.starts_with("CLUSTERDOWN ");
+  std::string error(kKeepNotThrough);
+  if (!is_of_leaders) error += ", or HISTORY DROP. It was stopped by: " + cause;
+  return error;
+}
+
+// Ends a history that was opened and can't be filled. An error other than INDOUBT tells the client
+// that nothing was done, so nothing may stay.
+Task<std::string> GiveUpHistory(engine::InternalClient& client, std::string prefix,
+                                std::string opened, bool may_have_replaced, std::string cause) {
+  // Such a key has come between CHECK and OPEN. No KEEP gets past it.
+  const bool is_unfit =
+      cause.starts_with("WRONGTYPE ") || cause.starts_with(engine::kValueTooLargeForHistory);
+  const bool lacks_room = cause.starts_with("OOM ") || cause.starts_with("MISCONF ");
+  if (is_unfit) {
+    const resp::Reply dropped = co_await client.Ask({"HISTORY", "DROP", prefix});
+    if (!dropped.is_error()) co_return cause;
+  } else if (lacks_room && !may_have_replaced) {
+    // Not DROP: a KEEP through another node may have found room, and have answered OK.
+    const resp::Reply abandoned = co_await client.Ask({"HISTORY", "ABANDON", prefix, opened});
+    if (!abandoned.is_error() && abandoned.integer != 0) co_return cause;
+  }
+  co_return ErrorOfOpenHistory(cause);
+}
+
 }  // namespace
 
-class Keepings::Keeping {
- public:
-  Keeping(Keepings* keepings, Wish wish)
-      : keepings_(keepings), wish_(std::move(wish)), client_(keepings->core_) {
-    client_.db = wish_.db;
-  }
-
-  // False: it wants something else, or has too many to answer. REQUIRES: it hasn't started.
-  bool Join(const Wish& wish, const engine::ReplyAddress& address) {
-    if (wish != wish_ || addresses_.size() >= kMostJoined) return false;
-    addresses_.push_back(address);
-    return true;
-  }
-
-  void FillAll() {
-    Fill(data::Table::SlotCursor(data::HasHashTag(wish_.prefix) ? KeySlot(wish_.prefix) : 0));
-  }
-
- private:
-  // Cursors go by slots, and so hold in whichever partition has theirs by now.
-  void Fill(uint64_t cursor) {
-    const engine::SlotMap::Row& row =
-        client_.core->engine().map().OfSlot(data::Table::CursorSlot(cursor));
-    client_.Call({"HISTORY", "FILL", std::to_string(row.id), wish_.prefix, std::to_string(cursor),
-                  opened_ != 0 ? "TAKE" : "CHECK"},
-                 [this, cursor, last = row.slots.last](const resp::Reply& reply) {
-                   if (reply.string == engine::kReshaped) return Fill(cursor);
-                   uint64_t next = 0;
-                   if (reply.is_error() || !ParseUint64(reply.string, &next))
-                     return GiveUp(reply.string);
-                   if (next != 0) return Fill(next);
-                   if (last + 1U < kSlots && !data::HasHashTag(wish_.prefix))
-                     return Fill(data::Table::SlotCursor(last + 1));
-                   opened_ != 0 ? Ready() : LookForOld();
-                 });
-  }
+Task<std::string> Keepings::MakeHistory(Wish wish) {
+  engine::InternalClient client(core_);
+  client.db = wish.db;
+  std::string error = co_await FillHistory(client, wish.prefix, "CHECK");
+  if (!error.empty()) co_return error;
 
   // OPEN drops a history that changes between having a past and having none.
-  void LookForOld() {
-    const uint32_t partition = client_.core->engine().map().OfKey(wish_.prefix).id;
-    client_.Call({"HISTORY", "CLOSE", std::to_string(partition), wish_.prefix, "0"},
-                 [this](const resp::Reply& reply) {
-                   may_have_replaced_ = reply.string != engine::kNoHistory &&
-                                        reply.string != engine::kHistoryNotReady;
-                   Open();
-                 });
+  const bool may_replace = co_await MayHaveHistory(client, wish.prefix);
+  const resp::Reply open = co_await client.Ask(
+      {"HISTORY", "OPEN", wish.prefix, std::to_string(wish.ms), std::to_string(wish.bytes)});
+  if (open.is_error()) co_return open.string;
+  if (open.integer == 0) co_return std::string();           // nothing is left to do
+  const std::string opened = std::to_string(open.integer);  // see data::History
+
+  error = co_await FillHistory(client, wish.prefix, "TAKE");
+  if (!error.empty()) {
+    co_return co_await GiveUpHistory(client, wish.prefix, opened, may_replace, error);
   }
 
-  void Open() {
-    client_.Call(
-        {"HISTORY", "OPEN", wish_.prefix, std::to_string(wish_.ms), std::to_string(wish_.bytes)},
-        [this](const resp::Reply& reply) {
-          opened_ = reply.integer;
-          opened_ != 0 ? FillAll() : Finish(reply.is_error() ? reply.string : std::string());
-        });
-  }
-
-  void Ready() {
-    client_.Call({"HISTORY", "READY", wish_.prefix, std::to_string(opened_)},
-                 [this](const resp::Reply& reply) {
-                   if (!reply.is_error()) return Finish({});
-                   reply.string.starts_with("ERR ") ? Finish(reply.string)
-                                                    : LeaveOpen(reply.string);
-                 });
-  }
-
-  // An error other than INDOUBT tells the client that nothing was done, so nothing may stay.
-  void GiveUp(const std::string& error) {
-    if (opened_ == 0) return Finish(error);
-    // Such a key has come between CHECK and OPEN. No KEEP gets past it.
-    const bool is_unfit =
-        error.starts_with("WRONGTYPE ") || error.starts_with(engine::kValueTooLargeForHistory);
-    const bool lacks_room = error.starts_with("OOM ") || error.starts_with("MISCONF ");
-    if (is_unfit) {
-      client_.Call({"HISTORY", "DROP", wish_.prefix}, [this, error](const resp::Reply& reply) {
-        reply.is_error() ? LeaveOpen(error) : Finish(error);
-      });
-    } else if (lacks_room && !may_have_replaced_ && client_.core->AllRead(kProtocolWithAbandon)) {
-      // Not DROP: a KEEP through another node may have found room, and have answered OK.
-      client_.Call({"HISTORY", "ABANDON", wish_.prefix, std::to_string(opened_)},
-                   [this, error](const resp::Reply& reply) {
-                     reply.is_error() || reply.integer == 0 ? LeaveOpen(error) : Finish(error);
-                   });
-    } else {
-      LeaveOpen(error);
-    }
-  }
-
-  void LeaveOpen(const std::string& cause) {
-    const bool is_of_leaders = cause.starts_with("TRYAGAIN ") || cause.starts_with("CLUSTERDOWN ");
-    std::string error(kKeepNotThrough);
-    if (!is_of_leaders) error += ", or HISTORY DROP. It was stopped by: " + cause;
-    Finish(error);
-  }
-
-  // Empty: there is no error.
-  void Finish(std::string_view error) {
-    std::string bytes;
-    resp::Writer writer(&bytes);
-    error.empty() ? writer.Ok() : writer.Error(error);
-    engine::Core* const core = client_.core;
-    for (const engine::ReplyAddress& address : addresses_) core->Deliver(address, bytes);
-    // Not from inside its client.
-    core->Post(core->number(), [keepings = keepings_, wish = wish_] { keepings->StartNext(wish); });
-  }
-
-  Keepings* const keepings_;
-  const Wish wish_;
-  std::vector<engine::ReplyAddress> addresses_;
-  engine::InternalClient client_;
-  int64_t opened_ = 0;  // see data::History
-  bool may_have_replaced_ = false;
-};
+  const resp::Reply ready = co_await client.Ask({"HISTORY", "READY", wish.prefix, opened});
+  if (!ready.is_error()) co_return std::string();
+  co_return ready.string.starts_with("ERR ") ? ready.string : ErrorOfOpenHistory(ready.string);
+}
 
 Keepings::Keepings(engine::Core* core, OfCore of_core)
     : core_(core), of_core_(std::move(of_core)) {}
 
-Keepings::~Keepings() = default;
-
 // A request never joins the one that runs: a DROP may have come between that one's steps and it.
 void Keepings::Add(const Wish& wish, const engine::ReplyAddress& address) {
-  const auto found = lines_.find({wish.db, wish.prefix});
-  if (found != lines_.end()) {
-    for (auto it = std::next(found->second.begin()); it != found->second.end(); ++it) {
-      if ((*it)->Join(wish, address)) return;
+  if (const auto line = lines_.find({wish.db, wish.prefix}); line != lines_.end()) {
+    for (Keeping& waiting : line->second | std::views::drop(1)) {
+      if (waiting.wish != wish || waiting.addresses.size() >= kMostJoined) continue;
+      return waiting.addresses.push_back(address);
     }
   }
   if (count_ >= kMostKeepings) {
@@ -161,17 +123,23 @@ void Keepings::Add(const Wish& wish, const engine::ReplyAddress& address) {
     return core_->Deliver(address, std::move(bytes));
   }
   ++count_;
-  auto& line = lines_[{wish.db, wish.prefix}];
-  line.push_back(std::make_unique<Keeping>(this, wish));
-  line.back()->Join(wish, address);
-  if (line.size() == 1) line.front()->FillAll();
+  const auto [line, is_new] = lines_.try_emplace({wish.db, wish.prefix});
+  line->second.push_back({wish, {address}});
+  if (is_new) core_->Spawn(Serve(line));
 }
 
-void Keepings::StartNext(const Wish& wish) {
-  const auto line = lines_.find({wish.db, wish.prefix});
-  line->second.pop_front();
-  --count_;
-  line->second.empty() ? void(lines_.erase(line)) : line->second.front()->FillAll();
+Task<> Keepings::Serve(Lines::iterator line) {
+  while (!line->second.empty()) {
+    const Keeping& first = line->second.front();
+    const std::string error = co_await MakeHistory(first.wish);
+    std::string bytes;
+    resp::Writer writer(&bytes);
+    error.empty() ? writer.Ok() : writer.Error(error);
+    for (const engine::ReplyAddress& address : first.addresses) core_->Deliver(address, bytes);
+    line->second.pop_front();
+    --count_;
+  }
+  lines_.erase(line);
 }
 
 void Keepings::Keep(engine::SessionContext& ctx) {
@@ -186,10 +154,6 @@ void Keepings::Keep(engine::SessionContext& ctx) {
   }
   if (ctx.args[2].size() > data::kMaxHistoryPrefix) {
     return ctx.Error("ERR the prefix of a history has at most 1024 bytes");
-  }
-  if (!core_->AllRead(kProtocolWithHistories)) {
-    return ctx.Error(core_->WhyNoNewRecords().empty() ? engine::kOldNodes
-                                                      : core_->WhyNoNewRecords());
   }
   Wish wish{ctx.client.db, std::string(ctx.args[2]), static_cast<uint64_t>(ms), bytes};
   if (wish.prefix.find('*') != std::string::npos) {

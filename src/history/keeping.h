@@ -20,11 +20,12 @@
 #include <cstdint>
 #include <list>
 #include <map>
-#include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "dispatch/session_context.h"
+#include "engine/task.h"
 
 namespace holdfast::history {
 
@@ -35,13 +36,11 @@ class Keepings {
   using OfCore = absl::AnyInvocable<Keepings*(uint32_t number) const>;
 
   Keepings(engine::Core* core, OfCore of_core);
-  ~Keepings();
 
   // The handler.
   void Keep(engine::SessionContext& ctx);
 
  private:
-  class Keeping;
   struct Wish {
     uint32_t db = 0;
     std::string prefix;
@@ -50,15 +49,22 @@ class Keepings {
 
     bool operator==(const Wish&) const = default;
   };
+  struct Keeping {
+    Wish wish;
+    std::vector<engine::ReplyAddress> addresses;  // of the requests that it answers
+  };
+  // By database and prefix. The first one of each line runs.
+  using Lines = std::map<std::pair<uint32_t, std::string>, std::list<Keeping>>;
 
   void Add(const Wish& wish, const engine::ReplyAddress& address);
-  // The first one with this prefix is over.
-  void StartNext(const Wish& wish);
+  // Runs one after the other, and erases the line when it is empty.
+  engine::Task<> Serve(Lines::iterator line);
+  // Returns the error for the client; empty: there is none.
+  engine::Task<std::string> MakeHistory(Wish wish);
 
   engine::Core* const core_;
   const OfCore of_core_;
-  // By database and prefix. The first one of each line runs.
-  std::map<std::pair<uint32_t, std::string>, std::list<std::unique_ptr<Keeping>>> lines_;
+  Lines lines_;
   size_t count_ = 0;  // in all lines
 };
 

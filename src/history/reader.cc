@@ -4,7 +4,6 @@
 
 #include "access/acl_check.h"
 #include "base/log.h"
-#include "base/protocol.h"
 #include "dispatch/gather.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
@@ -106,12 +105,6 @@ void Reader::BePatient() {
 
 bool Reader::AwaitLeaders() {
   const View::Known* const known = view_->known();
-  if (round_ == kNotAsked && known == nullptr && !core_->AllRead(kProtocolWithHistories)) {
-    // There can't be any, and a leader might not know the question.
-    Fail(core_->WhyNoNewRecords() == engine::kVersionsUnknown ? engine::kVersionsUnknown
-                                                              : engine::kNoHistory);
-    return false;
-  }
   if (round_ == kNotAsked)
     round_ = known != nullptr && NeedsNoLeaders(*known) ? 0 : view_->AskLeaders();
   if (round_ == 0) return true;

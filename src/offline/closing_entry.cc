@@ -221,21 +221,17 @@ Result<std::string> CloseMeta(storage::Store* store,
   ClosingEntry entry(recovery->revision);
   MetaRecords records(databases.value(), &entry);
   RETURN_IF_ERROR(records.Read(store));
-  if (records.view().version > kProtocolMax) {
-    return Status::Unsupported("the cluster has version " + std::to_string(records.view().version) +
-                               ", and this Holdfast reads versions up to " +
-                               std::to_string(kProtocolMax) +
-                               ": use the one that the node ran last");
+  if (records.view().version() > kProtocolMax) {
+    return Status::Unsupported(
+        "the cluster has version " + std::to_string(records.view().version()) +
+        ", and this Holdfast reads versions up to " + std::to_string(kProtocolMax) +
+        ": use the one that the node ran last");
   }
   RenewNodes(members, &records, recovery);
   if (recovery->old_cluster_id != 0) records.Put(cluster::FormerKey(recovery->old_cluster_id), "1");
   recovery->is_rehearsal = options.is_rehearsal;
   if (options.is_rehearsal != records.view().is_rehearsal) {
     records.Put(cluster::kRehearsalKey, options.is_rehearsal ? "1" : "0");
-  }
-  // An older release would take it for a real recovery.
-  if (options.is_rehearsal && records.view().version < kProtocolWithRehearsals) {
-    records.Put(cluster::kVersionKey, cluster::EncodeVersion(kProtocolWithRehearsals));
   }
   const auto is_standby = [&](const auto& one) {
     return records.view().plans.IsStandby(one.first);

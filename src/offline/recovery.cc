@@ -136,11 +136,10 @@ class Recoverer {
     for (const auto& [id, group] : salvage_.groups) RETURN_IF_ERROR(AddGroups(group));
     if (!salvage_.missing.empty()) RETURN_IF_ERROR(AddMissing());
     RenewShape();
+    out_.old_cluster_id = out_.nodes[members_ - 1].identity.cluster_id;
     for (size_t n = 0; n < members_; ++n) {
-      const Result<uint64_t> old_id = nodes_[n].directory().ChangeCluster(
-          out_.cluster_id, out_.nodes[0].identity.hash_seed, shape_.Encode());
-      RETURN_IF_ERROR(old_id.status());
-      out_.old_cluster_id = old_id.value();
+      RETURN_IF_ERROR(nodes_[n].directory().ChangeCluster(
+          out_.cluster_id, out_.nodes[0].identity.hash_seed, shape_.Encode()));
     }
     RETURN_IF_ERROR(ReadStores());
     RETURN_IF_ERROR(RenewDatabases(std::span(groups_).first(groups_.size() - 1), &out_));
@@ -163,8 +162,7 @@ class Recoverer {
       RETURN_IF_ERROR(CheckFits(earlier, summary.value()));
     out_.nodes.push_back(summary.value());
     if (nodes_.size() == 1 || node.shape().version > shape_.version) shape_ = node.shape();
-    Survivor survivor{
-        summary.value().identity.node_id, node.shape().next_id, !summary.value().recovering, {}};
+    Survivor survivor{summary.value().identity.node_id, node.shape().next_id, {}};
     for (const engine::SlotMap::Row& row : node.map().all())
       (survivor.copies[row.id] = node.CopyOf(row)).survivor = survivors_.size();
     // The file only serves the report, so damage to it stops nothing.
@@ -194,9 +192,7 @@ class Recoverer {
           "the node of " + (a.cluster_id == 0 ? earlier : node).directory +
           " has never joined a cluster: leave it out, and start it afterwards");
     }
-    // A node with the mark `recovering` has a new cluster's id. Its seed is the old one's still.
-    const bool is_same_cluster = a.hash_seed == b.hash_seed && !node.recovering &&
-                                 (earlier.recovering || a.cluster_id == b.cluster_id);
+    const bool is_same_cluster = a.hash_seed == b.hash_seed && a.cluster_id == b.cluster_id;
     if (a.partitions == b.partitions && (is_same_cluster || options_.kind == kRestored))
       return Status::Ok();
     return Status::InvalidArgument("the node of " + node.directory +
@@ -215,7 +211,7 @@ class Recoverer {
       return std::ranges::count(std::span(survivors_).first(members_), id, &Survivor::node) == 0;
     };
     for (const NodeSummary& node : out_.nodes) {
-      if (node.recovering || node.awaits_founders) return Status::Ok();
+      if (node.awaits_founders) return Status::Ok();
       for (const GroupState& group : node.groups) {
         if (group.is_damaged || std::ranges::any_of(group.members.voters, is_lost) ||
             std::ranges::any_of(group.members.outgoing, is_lost)) {

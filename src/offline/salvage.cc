@@ -182,7 +182,7 @@ class Salvager {
       return id != meta_ && one.first > id && one.first != meta_ && IsGivenUp(*one.second.log) &&
              Overlaps(group.slots, one.second.share.slots());
     };
-    if (!survivor.may_vote || std::ranges::any_of(survivor.copies, is_lost_child)) return false;
+    if (std::ranges::any_of(survivor.copies, is_lost_child)) return false;
     if (!survivor.copies.contains(id)) return id >= survivor.next_id;
     const raft::Restored& log = *survivor.copies.at(id).log;
     return (!IsGivenUp(log) || log.damage == raft::Damage::kState) &&

@@ -44,7 +44,6 @@ bool Overlaps(const std::vector<SlotRange>& ranges, SlotRange slots);
 struct Survivor {
   raft::NodeId node = raft::kNoNode;
   uint32_t next_id = 0;             // it has never heard of groups from this id on
-  bool may_vote = true;             // false: its logs may be copies of another node's
   std::map<uint32_t, Copy> copies;  // of all groups that it knows, by id
 };
 

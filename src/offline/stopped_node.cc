@@ -155,9 +155,6 @@ Result<NodeSummary> StoppedNode::Summarize() {
   NodeSummary summary;
   summary.directory = directory_.path();
   summary.identity = directory_.identity();
-  const Result<bool> recovering = directory_.IsRecovering();
-  RETURN_IF_ERROR(recovering.status());
-  summary.recovering = recovering.value();
   summary.awaits_founders = directory_.founders() != 0;
   for (uint32_t p = 0; p < map_.groups().size(); ++p) {
     const raft::Restored& restored = stored_.groups[p];

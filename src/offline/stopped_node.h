@@ -41,7 +41,6 @@ struct GroupState {
 struct NodeSummary {
   std::string directory;
   storage::Identity identity;
-  bool recovering = false;       // a recovery was begun and not ended
   bool awaits_founders = false;  // it serves nobody before other nodes of the new cluster have come
   std::vector<GroupState> groups;  // those of SlotMap::groups
 };

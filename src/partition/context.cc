@@ -8,7 +8,6 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "config/redact.h"
 #include "data/objects/lock_holders.h"
 #include "partition/latency_timer.h"
@@ -166,8 +165,7 @@ bool ExecContext::IsLatched(const Request& inner) const {
 }
 
 std::string_view ExecContext::ReachAllKeys() {
-  // An error would leave what the script has written. So it waits for versions that aren't known.
-  if (!home_->host_->MayRunLocalTxn() && home_->host_->WhyNoNewRecords() != kVersionsUnknown) {
+  if (!home_->host_->MayRunLocalTxn()) {
     return "Script attempted to access a non local key in a cluster node";
   }
   const std::string_view end = home_->runs().ReachAll();
@@ -348,8 +346,7 @@ uint64_t ExecContext::most_changes() const {
 
 uint64_t ExecContext::most_reply_bytes() const {
   if (script() != nullptr || caller.from_source) return kMaxRepeatedBytes;
-  const bool may_be_exempt = caller.no_evict || !partition_->host_->AllRead(kProtocolWithNoEvict);
-  return std::min(kMaxRepeatedBytes, config().MostReplyBytes(may_be_exempt) + kFreeOutputBytes);
+  return std::min(kMaxRepeatedBytes, config().MostReplyBytes(caller.no_evict) + kFreeOutputBytes);
 }
 
 void ExecContext::CheckChanges(const data::ElementChanges& changes) const {
@@ -604,20 +601,6 @@ void ExecContext::ReplyString(const data::Object& object) {
   reply.BulkBegin(object.value_size());
   partition_->left_value_ = object.shared_value();
   leaves_value_ = true;
-}
-
-bool ExecContext::MayWriteNewRecords(uint16_t version) {
-  std::string_view why_not = partition_->host_->WhyNoNewRecords();
-  if (why_not.empty() && !partition_->host_->AllRead(version)) why_not = kOldNodes;
-  if (!why_not.empty()) Error(why_not);
-  // It says that nothing was applied, so what its script or transaction has done is taken back.
-  const bool is_part = caller.in_script || caller.in_transaction;
-  if (why_not == kVersionsUnknown && is_part && !caller.from_source) failure_ = why_not;
-  return why_not.empty();
-}
-
-bool ExecContext::MembersReadNewRecords() const {
-  return partition_->host_->WhyNoNewRecords().empty();
 }
 
 bool ExecContext::IsOnDisk(uint32_t db) {

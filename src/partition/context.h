@@ -366,11 +366,6 @@ class ExecContext {
   // For commands that may repeat the same data many times: what is stored doesn't bound their
   // replies.
   [[nodiscard]] bool ReplyTooLong(uint64_t most = kMaxRepeatedBytes);
-  // False, with an error replied, while a member can't read what this version has, by default what
-  // 0.1.0 can't (transport/hello.h).
-  [[nodiscard]] bool MayWriteNewRecords(uint16_t version = 0);
-  // The same, without an error: for what can do with the older form.
-  bool MembersReadNewRecords() const;
   // False, with an error replied, when the database is in memory only.
   [[nodiscard]] bool IsOnDisk(uint32_t db);
   // False, with WRONGTYPE replied, when the key exists and is not of this type.

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/protocol.h"
 #include "config/redact.h"
 #include "data/index/indexes.h"
 #include "partition/partition.h"
@@ -263,7 +262,6 @@ void IndexUpkeep::FollowSuggestion() {
   const Clock& clock = host_->clock();
   const int64_t now_ms = clock.MonotonicMs();
   if (now_ms < suggestions_at_ms_ || !partition_->ready()) return;
-  if (!host_->WhyNoNewRecords().empty() || !host_->AllRead(kProtocolWithCentres)) return;
   suggestions_at_ms_ = now_ms + kShortSuggestionPauseMs;
   const data::Keyspace& keyspace = partition_->keyspace();
   for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {

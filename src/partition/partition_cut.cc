@@ -48,8 +48,6 @@ void Partition::MarkTime() {
 
 // The deletion of a key that nobody has.
 void Partition::AddTimeMark(uint64_t revision) {
-  // 0.1.0 doesn't know the database: the entry would end its nodes.
-  if (!host_->WhyNoNewRecords().empty()) return;
   std::string name;
   AppendFixed16BE(&name, slots_.first);
   const data::HashedKey hashed = keyspace_->HashReceipt(name);

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "base/check.h"
-#include "base/protocol.h"
 #include "partition/partition.h"
 #include "partition/txn/workspace.h"
 
@@ -266,16 +265,10 @@ uint64_t Partition::PlaceBatch() {
 }
 
 // A restore to a moment tells an entry's time by its revisions. Also without an archive here:
-// another node may have one, and a backup --since takes the log as it is. But not where that alone
-// would keep a node from going back to an older release.
+// another node may have one, and a backup --since takes the log as it is.
 void Partition::DateBatch(uint64_t revision) {
   if (!std::exchange(is_undated_, false) || workspace_ != nullptr) return;
-  const bool is_shared =
-      replica_->group().membership().voters.size() > 1 && host_->AllRead(kProtocolWithHistories);
-  if (is_shared || !host_->config().log_archive_dir.empty() ||
-      !keyspace_->map().histories.all.empty()) {
-    AddTimeMark(revision);
-  }
+  AddTimeMark(revision);
 }
 
 void Partition::ProposeBatch() {

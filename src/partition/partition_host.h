@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/protocol.h"
 #include "config/config.h"
 #include "data/keyspace.h"
 #include "data/store/persist.h"
@@ -102,24 +101,17 @@ class PartitionHost {
   // Bytes of memory that receipts take on this node, all cores together
   // (partition/reply/receipts.h).
   virtual uint64_t ReceiptBytes() const { return 0; }
-  // Empty once every member speaks protocol 4 (release 0.2.0, kProtocolWithNewRecords); until then
-  // the error for requests that need it.
-  virtual std::string_view WhyNoNewRecords() const { return {}; }
   // Whether every member speaks this protocol version (base/protocol.h).
   virtual bool AllRead(uint16_t) const { return true; }
-  // Whether searches heed the client's library, and default-dialect. Not beside release 0.4.0,
-  // since all leaders have to answer alike. A node that has just started doesn't know the cluster's
-  // version, and its clients mustn't get another form meanwhile.
-  bool MayHeedLibraries() const {
-    return AllRead(kProtocolWithLibraries) || !AllRead(kProtocolWithIndexes);
-  }
+  // Whether forwarded writes get names and notes. Only the simulation does without, since notes
+  // would hide faults of the safeguards that unnamed attempts rely on.
+  virtual bool UsesNotes() const { return true; }
   // The nodes in standby zones.
   virtual std::span<const raft::NodeId> standbys() const { return {}; }
   // The error for a client that names this database; empty: there is one.
   std::string_view WhyNoDatabase(int64_t db) const {
     if (db < 0 || db >= config().databases) return "ERR DB index is out of range";
-    if (db < data::kDefaultDatabases || AllRead(kProtocolWithMoreDatabases)) return {};
-    return WhyNoNewRecords().empty() ? kOldNodes : WhyNoNewRecords();
+    return {};
   }
   // Hands a finished reply to its client, on whatever core.
   virtual void Deliver(const ReplyAddress& address, std::string bytes) = 0;
@@ -181,8 +173,8 @@ class PartitionHost {
   }
   // All partitions of the keyspace, for a local transaction; empty if none can have them all now.
   virtual std::vector<class Partition*> AllPartitions() { return {}; }
-  // Whether the cluster supports local transactions, although other nodes may lead some partitions
-  // now.
+  // Whether a request can reach other partitions from here, although other nodes may lead some of
+  // them now.
   virtual bool MayRunLocalTxn() const { return false; }
   // EngineHost::ColocateLeaders, for all partitions. Returns whether the leaders are moving.
   virtual bool ColocateLeaders(bool /*required*/) { return true; }

@@ -6,7 +6,6 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstddef>
-#include <cstdint>
 
 #include "partition/context.h"
 
@@ -29,13 +28,6 @@ void RunThrowingHandler(ExecContext& ctx, absl::FunctionRef<void()> handler) {
     ctx.reply.out()->resize(reply_begin);
     ctx.Error(error.Reply());
   }
-}
-
-// Whether a command on a type that came with this protocol may run. If not, an error is replied.
-[[nodiscard]] inline bool MayRunOnType(ExecContext& ctx, uint16_t protocol) {
-  // A receipt stores the reply, perhaps in a form that older nodes can't read.
-  const bool stores = ctx.command.may_write() || ctx.reply.protocol() == resp::kAnyProtocol;
-  return !stores || ctx.MayWriteNewRecords(protocol);
 }
 
 }  // namespace holdfast::engine

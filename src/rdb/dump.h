@@ -46,18 +46,15 @@ inline constexpr uint64_t kMaxDumpValue = (uint64_t{512} << 20) + 8;
 
 // The payload of an object's value: expiry, revision and fence stay behind. `step` is called for
 // each element or so, and may take its time.
-std::string EncodeDump(
-    const Object& object, absl::FunctionRef<void()> step = [] {});
+std::string EncodeDump(const Object& object, absl::FunctionRef<void()> step = [] {});
 
 // The same without version and checksum, as snapshot files have it behind the type's byte.
-std::string EncodeDumpBody(
-    const Object& object, absl::FunctionRef<void()> step = [] {});
+std::string EncodeDumpBody(const Object& object, absl::FunctionRef<void()> step = [] {});
 
 struct DumpedValue {
   ObjectType type = ObjectType::kString;
-  std::string value;          // as in the meta record; for a collection its head
-  ElementChanges elements;    // for a collection
-  bool has_requests = false;  // a stream remembers some (stream_requests.h)
+  std::string value;        // as in the meta record; for a collection its head
+  ElementChanges elements;  // for a collection
   // Set before it is read. Elements that take more are refused; `step` is called for each, and may
   // take its time.
   uint64_t most_bytes = UINT64_MAX;
@@ -75,8 +72,7 @@ Status DecodeDump(std::string_view payload, DumpedValue* dumped);
 void AppendDumpString(std::string* out, std::string_view value);
 [[nodiscard]] bool TakeDumpString(std::string_view* in, std::string* value);
 // Appends the version and the checksum of everything before.
-void AppendDumpFooter(
-    std::string* out, absl::FunctionRef<void()> step = [] {});
+void AppendDumpFooter(std::string* out, absl::FunctionRef<void()> step = [] {});
 // Checks version and checksum, and gives what stands before them. Fails with the first of
 // DecodeDump's errors.
 Status CheckDumpFooter(std::string_view payload, std::string_view* body,

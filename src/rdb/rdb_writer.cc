@@ -115,7 +115,7 @@ void RdbWriter::AppendBeginning(std::string* out) const {
   out->append(element_times_ ? kMagicWithElementTimes : kMagic);
   auto about = options_.about;
   if (databases(0).HasIndexes()) {
-    // Release 0.4.0 couldn't read centres, and a newer reader finds its own.
+    // The reader finds centres of its own.
     data::DatabaseMap map = databases(0);
     for (data::IndexDefinitions& definitions : map.indexes) {
       for (data::IndexDefinition& index : definitions) index.centres.clear();

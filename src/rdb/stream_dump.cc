@@ -440,7 +440,6 @@ bool StreamReader::ReadRequests() {
     }
   }
   if (!ReadRdbNumber(in_, &settings.added) || !ReadRdbNumber(in_, &settings.repeated)) return false;
-  dumped_->has_requests = is_used;
   return !is_used || put({.kind = StreamKind::kSettings}, EncodeStreamSettings(settings));
 }
 

@@ -137,10 +137,6 @@ bool ReplicaFeeds::IsCutOff() const {
 }
 
 std::string_view ReplicaFeeds::WhyNotHere() const {
-  // Beside old nodes FLUSHDB comes to each partition at another moment.
-  if (engine_->map().is_divided() && !core_->WhyNoNewRecords().empty()) {
-    return core_->WhyNoNewRecords();
-  }
   if (feeds_.size() >= kMostFeeds || (thread_ != nullptr && thread_->pending() >= kMostFeeds)) {
     return "NOMASTERLINK too many replicas are being served: try again later";
   }

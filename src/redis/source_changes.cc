@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "data/source_record.h"
 #include "engine/core.h"
 #include "engine/engine.h"
@@ -50,12 +49,8 @@ bool HasKeys(const engine::Partition* partition) {
 }
 
 std::string NoSuchDatabase(const engine::CoreState& core, std::string_view number) {
-  return fmt::format(
-      "it uses database {}, and there are {}: the option databases allows up to {}, once all nodes "
-      "run 0.4.0",
-      number,
-      core.AllRead(kProtocolWithMoreDatabases) ? core.config().databases : data::kDefaultDatabases,
-      data::kLogicalDatabases);
+  return fmt::format("it uses database {}, and there are {}: the option databases allows up to {}",
+                     number, core.config().databases, data::kLogicalDatabases);
 }
 
 // A fault names what came, and becomes a line of INFO.
@@ -285,7 +280,6 @@ class Change {
       return ctx_.reply.Simple("OK Already connected to specified master");
     }
     if (!there_) {
-      if (!ctx_.MayWriteNewRecords()) return;
       const std::vector<engine::Partition*> all = ctx_.partitions();
       if (std::any_of(all.begin(), all.end(), HasKeys)) return ctx_.Error(kHasKeys);
       if (ctx_.partition().keyspace().map().in_memory != 0)
@@ -316,9 +310,6 @@ class Change {
     if (!ParseUint64(ctx_.args[3], &link) || !ParseUint64(ctx_.args[5], &port) ||
         port > UINT16_MAX) {
       return ctx_.Error(engine::kSyntaxError);
-    }
-    if (!ctx_.partition().host()->AllRead(kProtocolWithGiveBack)) {
-      return ctx_.Error(engine::kOldNodes);
     }
     engine::WaitingRequests::UnblockAll(ctx_.partitions());
     record_ = SourceRecord();

@@ -88,10 +88,9 @@ enum class Presence : uint8_t {
 // What a data command may know of the client that sent it.
 struct Caller {
   int protocol = 2;
-  // kOther until all nodes read kProtocolWithLibraries.
   LibraryKind library = LibraryKind::kOther;
   bool no_touch = false;        // CLIENT NO-TOUCH: reads don't count as accesses
-  bool no_evict = false;        // CLIENT NO-EVICT, once all nodes read kProtocolWithNoEvict
+  bool no_evict = false;        // CLIENT NO-EVICT
   bool in_transaction = false;  // inside EXEC: blocking commands don't block
   bool in_script = false;       // inside a script, which is inside a transaction as well
   bool from_source = false;     // done before by the Redis that the partition follows

@@ -193,7 +193,7 @@ struct KeySpec {
 enum class Route : uint8_t {
   kSession,         // no keys; on the connection's core
   kKeys,            // on the partitions of its keys; as one transaction if there are several
-  kMultiPartition,  // keys may span partitions: split by key, replies merged as `merge` says
+  kMultiPartition,  // the same; a read of copies is split by key, and merged as `merge` says
   kEveryPartition,  // the whole keyspace: on every partition, replies merged
   kByCursor,        // SCAN: on the partition that its cursor points into
   kMeta,            // on the meta partition, which holds the cluster's records

@@ -49,13 +49,10 @@ inline constexpr std::string_view kOvertaken =
 inline constexpr std::string_view kLeadersLost =
     "TRYAGAIN two leaders were lost, or the links to them, while they had this request, which may "
     "be the cause: see their logs before repeating it; nothing was applied";
-// PartitionHost::WhyNoNewRecords.
+// For what needs a version that not all members read yet (PartitionHost::AllRead).
 inline constexpr std::string_view kOldNodes =
     "ERR a node of the cluster runs an older version, which can't read this: upgrade all nodes "
     "first";
-inline constexpr std::string_view kVersionsUnknown =
-    "TRYAGAIN not all nodes of the cluster have said yet which version they run; nothing was "
-    "applied";
 inline constexpr std::string_view kReadOnlyReplica =
     "READONLY You can't write against a read only replica.";
 inline constexpr std::string_view kLoadingData = "LOADING Redis is loading the dataset in memory";

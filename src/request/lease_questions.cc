@@ -27,8 +27,7 @@ std::vector<int64_t> ReadIntegers(std::string_view reply, size_t count) {
 
 }  // namespace
 
-std::string LeaseQuestion::Text(bool with_slots) const {
-  if (!with_slots) return std::to_string(created);
+std::string LeaseQuestion::Text() const {
   return std::to_string(created) + ':' + std::to_string(slots.first) + ':' +
          std::to_string(slots.last);
 }
@@ -48,8 +47,7 @@ bool LeaseQuestion::Parse(std::string_view text) {
   return true;
 }
 
-LeaseQuestions::LeaseQuestions(const SlotMap& map, const std::vector<data::SessionId>& sessions,
-                               bool with_slots) {
+LeaseQuestions::LeaseQuestions(const SlotMap& map, const std::vector<data::SessionId>& sessions) {
   std::map<uint32_t, Part> parts;  // by partition
   for (const data::SessionId& session : sessions) {
     const SlotRange slots = session.Slots(map.founded());
@@ -58,7 +56,7 @@ LeaseQuestions::LeaseQuestions(const SlotMap& map, const std::vector<data::Sessi
       if (part.words.empty()) part = {row.id, {"SESSION", "LEASES", std::to_string(row.id)}, {}};
       const SlotRange there{std::max(slots.first, row.slots.first),
                             std::min(slots.last, row.slots.last)};
-      part.words.push_back(LeaseQuestion{session.created(), there}.Text(with_slots));
+      part.words.push_back(LeaseQuestion{session.created(), there}.Text());
       part.sessions.push_back(asked_.size());
     }
     asked_.push_back({session, map.OfSlots(slots).size()});

@@ -29,17 +29,16 @@ struct LeaseQuestion {
   uint64_t created = 0;
   SlotRange slots = {};
 
-  // Nodes of release 0.2.0 take and send the revision alone.
-  std::string Text(bool with_slots) const;
-  // False: it is no such text. Leaves `slots` as they are when it has none.
+  std::string Text() const;
+  // False: it is no such text. Leaves `slots` as they are when it has none, as from a node of
+  // 0.5.0 that has just joined.
   [[nodiscard]] bool Parse(std::string_view text);
 };
 
 // The requests for some sessions, and what their replies say together. One thread at a time.
 class LeaseQuestions {
  public:
-  // `with_slots`: see LeaseQuestion::Text.
-  LeaseQuestions(const SlotMap& map, const std::vector<data::SessionId>& sessions, bool with_slots);
+  LeaseQuestions(const SlotMap& map, const std::vector<data::SessionId>& sessions);
 
   struct Part {
     uint32_t partition = 0;

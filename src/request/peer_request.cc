@@ -9,7 +9,6 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/fields.h"
-#include "base/protocol.h"
 #include "data/store/record.h"
 #include "request/errors.h"
 #include "request/txn_message.h"
@@ -291,16 +290,9 @@ bool HasItsParts(const PeerRequest& request) {
 
 }  // namespace
 
-void PeerRequest::FitTo(uint16_t peer_protocol, int64_t now_ms,
-                        absl::FunctionRef<int64_t()> wall_ms) {
-  if (peer_protocol < kProtocolWithWaited) has_waited = false;
-  if (peer_protocol < kProtocolWithNotices) losses = 0;
-  if (peer_protocol < kProtocolWithLibraries) library = LibraryKind::kOther;
+void PeerRequest::SetOnceLimit(int64_t now_ms, absl::FunctionRef<int64_t()> wall_ms) {
   once_limit.reset();
-  if (peer_protocol < kProtocolWithRequestLimits) {
-    term = 0;
-    if (std::exchange(acl_allowed_all, false)) acl_user.clear();
-  } else if (once.has_value() && once->provable_until_ms != 0) {
+  if (once.has_value() && once->provable_until_ms != 0) {
     const int64_t left_ms = std::max<int64_t>(0, once->provable_until_ms - now_ms);
     once_limit = {static_cast<uint64_t>(left_ms), static_cast<uint64_t>(wall_ms() + left_ms)};
   }

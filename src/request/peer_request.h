@@ -59,8 +59,7 @@ enum class PeerRequestType : uint8_t {
   kTransaction = 2,  // the commands of EXEC as a unit, unless a watched key was modified
   kWatch = 3,        // the keys' revisions
   kUnwatch = 4,      // the keys are watched no more
-  // kCommand and kTransaction over several partitions, all led by the receiver. Only for nodes that
-  // can read the resulting records (PartitionHost::WhyNoNewRecords).
+  // kCommand and kTransaction over several partitions, all led by the receiver.
   kMultiPartitionCommand = 5,
   kMultiPartitionExec = 6,
   kDistributed = 7,  // a step of a distributed transaction. Its one reply is a TxnAnswer
@@ -87,22 +86,19 @@ struct PeerRequest {
   uint64_t epoch = 0;
   // For a write: the term that the sender knew. A leader of a later term refuses it, since a
   // repetition or a later write may have run while this one was on its way. 0: any leader takes it.
-  // Only for nodes of protocol kProtocolWithRequestLimits or later.
   uint64_t term = 0;
-  // How often the sender had given up requests to this node (engine/route/senders.h). Only for
-  // nodes of protocol kProtocolWithNotices or later.
+  // How often the sender had given up requests to this node (engine/route/senders.h).
   uint64_t losses = 0;
-  // Not 0: the request is a named attempt; see attempt(). Only in a cluster of version
-  // kProtocolWithNotes or later.
+  // Not 0: the request is a named attempt; see attempt().
   uint64_t origin = 0;
   std::shared_ptr<const Sender> sender;  // not sent: set by the receiver; null: this node
   PeerRequestType type = PeerRequestType::kCommand;
   bool no_touch = false;
   bool asks_reads = false;  // kCommand: the reply tells whether the script reads
   // kCommand: a leader that vanished had the request, and may have served it. `author` is its mark
-  // then (MarkOf). Only for nodes of protocol kProtocolWithDoubt or later.
+  // then (MarkOf).
   bool in_doubt = false;
-  bool has_waited = false;  // see Caller. Only for nodes of protocol kProtocolWithWaited or later
+  bool has_waited = false;  // see Caller
   // With an origin: see NamedAttempt. The earlier attempt's number is this one's less `to_earlier`.
   bool asks_notes = false;
   uint16_t unanswered = 0;
@@ -113,17 +109,15 @@ struct PeerRequest {
   data::Author author;              // see Caller
   uint64_t acl_revision = 0;        // see Caller
   std::string acl_user;
-  bool acl_allowed_all = false;  // only for nodes of protocol kProtocolWithRequestLimits or later
-  bool no_evict = false;         // see Caller
-  bool is_confirmed = false;     // not sent: its sender stands in for a read round
+  bool acl_allowed_all = false;
+  bool no_evict = false;      // see Caller
+  bool is_confirmed = false;  // not sent: its sender stands in for a read round
   // See Caller.
   LibraryKind library = LibraryKind::kOther;
-  // The client may send the request again. Only when all nodes can read what is kept for it
-  // (PartitionHost::WhyNoNewRecords).
+  // The client may send the request again.
   std::optional<Once> once;
   // Once::provable_until_ms between nodes, which share no monotonic clock. The earlier of the two
   // counts: `left_ms` misses the time on the way, and the receiver's wall clock may be behind.
-  // Only for nodes of protocol kProtocolWithRequestLimits or later.
   struct OnceLimit {
     uint64_t left_ms = 0;
     uint64_t wall_ms = 0;
@@ -153,9 +147,8 @@ struct PeerRequest {
            type == PeerRequestType::kMultiPartitionExec;
   }
 
-  // Before it is sent: leaves out what a node of that protocol can't read, and sets `once_limit`.
-  // `now_ms`: monotonic.
-  void FitTo(uint16_t peer_protocol, int64_t now_ms, absl::FunctionRef<int64_t()> wall_ms);
+  // Sets `once_limit`, before the request is sent. `now_ms`: monotonic.
+  void SetOnceLimit(int64_t now_ms, absl::FunctionRef<int64_t()> wall_ms);
   // Memory held, roughly.
   size_t MemoryBytes() const;
   // The client as a command sees it; valid as long as the request.
@@ -180,8 +173,7 @@ struct PeerReply {
   bool executed = true;
   bool refused = false;       // kTransaction: `error` says why EXEC was aborted before it began
   bool read_nothing = false;  // for PeerRequest::asks_reads; false: it may have read
-  // The sender of the request answers with a notice kReceived. Only for nodes of protocol
-  // kProtocolWithNotices or later.
+  // The sender of the request answers with a notice kReceived.
   bool asks_ack = false;
   bool is_idle = false;  // the request is a named attempt, has changed nothing, and has no note
   std::optional<uint32_t> owed_at;  // not sent: the core whose OwedReplies have it
@@ -218,7 +210,6 @@ struct PeerCancel {
   PeerCancelMode mode = PeerCancelMode::kGone;
 };
 
-// Only for nodes of protocol kProtocolWithNotices or later.
 struct PeerNotice {
   // The numbers are sent to peers; never renumber.
   enum class Type : uint8_t {

@@ -68,7 +68,7 @@ std::string_view RetryState::End(Attempted how, int64_t now_ms, int64_t since_ms
   was_undone_ = how == Attempted::kUndone;
   was_void_ = how == Attempted::kOutlived || how == Attempted::kRecalled || was_undone_;
   is_applied_ |= how == Attempted::kApplied;
-  // Release 0.2.0 doesn't say that a request has only waited.
+  // A blocking read may have waited for long before it ran.
   if (how == Attempted::kWaited || (is_unconfirmed && kind_.blocks && kind_.repeat_for_ms == 0)) {
     NoteBlocked();
   } else if (how == Attempted::kCommitLost) {
@@ -188,18 +188,6 @@ std::string_view WhyNotWithoutReceipt(const Once& once, int64_t now_ms) {
 
 std::string_view WhyNotServeAgain(bool may_have_mark) {
   return may_have_mark ? kInDoubt : std::string_view();
-}
-
-std::string_view WhyNotWhole(std::span<const std::string> replies) {
-  const auto is_refused = [](std::string_view reply) {
-    return reply[0] == '-' && SaysUndone(reply.substr(1));
-  };
-  const auto may_have_run = [](std::string_view reply) {
-    return reply[0] != '-' || SaysInDoubt(reply.substr(1));
-  };
-  const bool is_half =
-      std::ranges::any_of(replies, is_refused) && std::ranges::any_of(replies, may_have_run);
-  return is_half ? kInDoubt : std::string_view();
 }
 
 }  // namespace holdfast::engine

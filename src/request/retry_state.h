@@ -157,8 +157,5 @@ bool EndsSeries(const RetryState::Kind& kind, const PeerReply& reply);
 std::string_view WhyNotWithoutReceipt(const Once& once, int64_t now_ms);
 // The error for a request that asks for its mark, unless the log rules that out; else empty.
 std::string_view WhyNotServeAgain(bool may_have_mark);
-// The error for a write that was split into one request for each partition, if one part was refused
-// and another may have run; else empty. `replies`: those of the parts, as RESP.
-std::string_view WhyNotWhole(std::span<const std::string> replies);
 
 }  // namespace holdfast::engine

@@ -66,44 +66,42 @@ enum class Trait : uint64_t {
 
   // It takes long and lets others run meanwhile, so it sees each partition at another moment.
   kNeverAtomic = uint64_t{1} << 19,
-  // It is refused where it can't happen on all partitions at one moment.
-  kOnlyAtomic = uint64_t{1} << 20,
   // A distributed transaction has to copy little more for it than its reply has.
-  kNeedsLittle = uint64_t{1} << 21,
+  kNeedsLittle = uint64_t{1} << 20,
   // It takes what blocked clients wait for, although its key doesn't shrink (XREADGROUP).
-  kTakesInPlace = uint64_t{1} << 22,
+  kTakesInPlace = uint64_t{1} << 21,
   // It may close revisions of histories, of which a prepared transaction may have drawn one.
-  kClosesRevisions = uint64_t{1} << 23,
+  kClosesRevisions = uint64_t{1} << 22,
   // It does nothing else, and only for the history whose prefix is args[3].
-  kOnlyClosesRevisions = uint64_t{1} << 24,
+  kOnlyClosesRevisions = uint64_t{1} << 23,
 
   // ---- Keys, locks and sessions
 
   // It tells how a key is kept or was used. So it needs no items of a list, and a copy of the key
   // can't answer it.
-  kDescribesKey = uint64_t{1} << 25,
+  kDescribesKey = uint64_t{1} << 24,
   // It counts as an access even for clients with CLIENT NO-TOUCH, since it has no other purpose.
-  kAlwaysTouches = uint64_t{1} << 26,
+  kAlwaysTouches = uint64_t{1} << 25,
   // It acquires locks, and may have to ask for the session of their holder.
-  kTakesLocks = uint64_t{1} << 27,
+  kTakesLocks = uint64_t{1} << 26,
   // It concerns a session. The keys that it doesn't name are those of the session, which a
   // distributed transaction can find. Any role of etcd allows it, since a lease is a session.
-  kAboutSession = uint64_t{1} << 28,
+  kAboutSession = uint64_t{1} << 27,
   // It only keeps a session alive, so it runs beside a long command.
-  kKeepsSession = uint64_t{1} << 29,
+  kKeepsSession = uint64_t{1} << 28,
   // It only keeps leases of etcd alive, so it doesn't wait behind other requests.
-  kKeepsLeases = uint64_t{1} << 30,
+  kKeepsLeases = uint64_t{1} << 29,
   // Sent again after it was done, it answers 0 (MayComeFromFirst).
-  kZeroWhenRepeated = uint64_t{1} << 31,
+  kZeroWhenRepeated = uint64_t{1} << 30,
 
   // ---- Debugging and documentation
 
   // Tests can lift its kNoscript (Scripting::allow_debug). Scripts then get only its in_script.
-  kDebugs = uint64_t{1} << 32,
+  kDebugs = uint64_t{1} << 31,
   // Its last argument is a floating-point number, although the name is that of an integer.
-  kEndsWithFloat = uint64_t{1} << 33,
+  kEndsWithFloat = uint64_t{1} << 32,
   // It answers the help text of its container.
-  kShowsHelp = uint64_t{1} << 34,
+  kShowsHelp = uint64_t{1} << 33,
 };
 
 using enum Trait;

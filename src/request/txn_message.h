@@ -10,9 +10,8 @@
 // TxnPrepare and TxnResolve go to all participants but the primary. A participant whose intent
 // stays unresolved sends TxnCheck to the primary. Any step may be sent twice, except a TxnCommit
 // that writes. Steps travel in a PeerRequest and answers in its reply, encoded by base/fields.h:
-// the lists of fields, and the order of the steps in TxnMessage, belong to
-// kProtocolWithDistributedTxns. A `more` follows the rest if there is one, and belongs to
-// kProtocolWithSharedTxns. So do the notes of a commit, which belong to kProtocolWithNotes.
+// the lists of fields, and the order of the steps in TxnMessage, belong to the protocol
+// (base/protocol.h). A `more`, and the notes of a commit, follow the rest if there are any.
 #pragma once
 
 #include <cstdint>

@@ -5,7 +5,6 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
-#include "base/protocol.h"
 #include "base/sha1.h"
 #include "engine/core.h"
 #include "transport/transport.h"
@@ -30,10 +29,9 @@ constexpr uint64_t kMostStamp = UINT64_MAX / 2;
 
 Status MalformedScripts() { return Status::Corruption("an item about scripts is malformed"); }
 
-// Whether the link leads to core 0 of a member that shares scripts.
+// Whether the link leads to core 0 of a member.
 bool CarriesScripts(const transport::PeerLink& link) {
-  return link.protocol() >= kProtocolWithSharedScripts && link.peer().core_index == 0 &&
-         link.peer().cluster_id != 0;
+  return link.peer().core_index == 0 && link.peer().cluster_id != 0;
 }
 
 }  // namespace

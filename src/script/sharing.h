@@ -11,8 +11,8 @@
 // *stamp*, which is above all stamps that its node knows, and a flush drops the scripts up to its
 // own. Stamps are near the time of day in microseconds, which orders those of nodes without a link.
 //
-// A link has one item under way, so a large cache doesn't hold up the logs. The items, from
-// kProtocolWithSharedScripts on, between the cores 0; integers are varints:
+// A link has one item under way, so a large cache doesn't hold up the logs. The items,
+// between the cores 0; integers are varints:
 //   u8 1, u8 flags (1: nothing else is queued), the stamp of the last flush, then for each script:
 //         u8 flags (1: by SCRIPT LOAD), its stamp, its body with the length in front
 //   u8 2: the answer

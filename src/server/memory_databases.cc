@@ -1,9 +1,7 @@
 #include "server/memory_databases.h"
 
-#include <bit>
 #include <chrono>
 #include <future>
-#include <memory>
 #include <string>
 
 #include "base/log.h"
@@ -55,49 +53,27 @@ void LogDatabasesInMemory(engine::Core* core, uint32_t logged) {
   core->RunAfter(kLookAgainMs, [core, in_memory] { LogDatabasesInMemory(core, in_memory); });
 }
 
-// Asks for one database after the other. Its core's thread only.
-class MemoryDatabaseRequests : public std::enable_shared_from_this<MemoryDatabaseRequests> {
- public:
-  MemoryDatabaseRequests(engine::Core* core, std::promise<void> done)
-      : core_(core),
-        client_(core),
-        left_(core->config().MemoryDatabases()),
-        done_(std::move(done)) {}
-
-  void AskNext() {
-    if (left_ == 0) {
-      LogDatabasesInMemory(core_, /*logged=*/0);
-      return done_.set_value();
+engine::Task<> PutInMemory(engine::Core& core, uint32_t db) {
+  engine::InternalClient client(&core);
+  client.db = db;
+  while (true) {
+    const resp::Reply reply = co_await client.Ask({"FLUSHDB", "MEMORY", "IFEMPTY"});
+    if (!reply.is_error()) co_return;
+    if (!engine::SaysUndone(reply.string) && !engine::SaysInDoubt(reply.string)) {
+      co_return LogWarning("memory-databases: database {} stays on disk: {}", db, reply.string);
     }
-    if (!core_->WhyNoDatabase(next()).empty()) {  // until all nodes are upgraded
-      return core_->RunAfter(kAskAgainMs, [self = shared_from_this()] { self->AskNext(); });
-    }
-    client_.db = next();
-    client_.Call({"FLUSHDB", "MEMORY", "IFEMPTY"},
-                 [self = shared_from_this()](const resp::Reply& reply) { self->Take(reply); });
+    co_await engine::Sleep(core, kAskAgainMs);
   }
+}
 
- private:
-  uint32_t next() const { return static_cast<uint32_t>(std::countr_zero(left_)); }
-
-  void Take(const resp::Reply& reply) {
-    const bool asks_again =
-        reply.is_error() && (engine::SaysUndone(reply.string) || engine::SaysInDoubt(reply.string));
-    if (!asks_again) {
-      if (reply.is_error()) {
-        LogWarning("memory-databases: database {} stays on disk: {}", next(), reply.string);
-      }
-      left_ &= ~(1u << next());
-    }
-    // Later: the client that has brought the reply may go away with this object.
-    core_->RunAfter(asks_again ? kAskAgainMs : 0, [self = shared_from_this()] { self->AskNext(); });
+engine::Task<> PutAllInMemory(engine::Core& core, std::promise<void> done) {
+  const uint32_t wanted = core.config().MemoryDatabases();
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    if ((wanted >> db & 1) != 0) co_await PutInMemory(core, db);
   }
-
-  engine::Core* const core_;
-  engine::InternalClient client_;
-  uint32_t left_;  // a bit for each database
-  std::promise<void> done_;
-};
+  LogDatabasesInMemory(&core, /*logged=*/0);
+  done.set_value();
+}
 
 }  // namespace
 
@@ -105,7 +81,7 @@ void AskForMemoryDatabases(engine::Core* core) {
   std::promise<void> done;
   const std::future<void> answered = done.get_future();
   core->PostFromAnyThread([core, done = std::move(done)]() mutable {
-    std::make_shared<MemoryDatabaseRequests>(core, std::move(done))->AskNext();
+    core->Spawn(PutAllInMemory(*core, std::move(done)));
   });
   answered.wait_for(kMostStartDelay);
 }

@@ -114,7 +114,6 @@ Status Server::Start() {
   SetLogFormat(config.log_format);
   RETURN_IF_ERROR(OpenLog(config.log_level, config.log_file));
   for (const std::string& remark : loaded_.remarks) LogWarning("{}", remark);
-  for (const std::string& change : engine::CapOptions(&loaded_.config)) LogWarning("{}", change);
   RETURN_IF_ERROR(CheckTogether(config));
   RETURN_IF_ERROR(TryDoors(config));
   signals_.emplace_back(&loop_, SIGHUP, [this] { Reload(); });
@@ -454,7 +453,7 @@ Status Server::AwaitFounders() {
       }
       const cluster::View& view = cluster_->view(core);
       // Until the founder has set the version, this node would serve as if there were old ones.
-      const bool lacks_version = view.nodes.size() < 2 && !core.WhyNoNewRecords().empty();
+      const bool lacks_version = view.nodes.size() < 2 && view.stored_version == 0;
       waits |= lacks_version || view.members() < founders;
     });
     if (!waits) loop_.Stop();

@@ -7,7 +7,7 @@
 //   chunk: records in key order, each a length-prefixed key and a length-prefixed value
 //
 // A large string that the store has as a whole, because an earlier release wrote it, goes in pieces
-// (data/store/value_pieces.h), unless some node of the cluster can't read that.
+// (data/store/value_pieces.h).
 //
 // Everything here blocks on the disk: an I/O thread, one at a time.
 #pragma once

@@ -223,17 +223,11 @@ Status DataDirectory::EndImport() {
   return fs_->SyncDirectory(path_);
 }
 
-Result<uint64_t> DataDirectory::ChangeCluster(uint64_t cluster_id, uint64_t hash_seed,
-                                              std::string shape) {
-  const Result<uint64_t> noted = ReadNumberFile(fs_, path_ + kRecoveringFile);
-  RETURN_IF_ERROR(noted.status());
-  const Status unmarked = fs_->Remove(path_ + kRecoveringFile);
-  if (unmarked.code() != Code::kNotFound) RETURN_IF_ERROR(unmarked);
-  const uint64_t old_id = std::exchange(identity_.cluster_id, cluster_id);
+Status DataDirectory::ChangeCluster(uint64_t cluster_id, uint64_t hash_seed, std::string shape) {
+  identity_.cluster_id = cluster_id;
   identity_.hash_seed = hash_seed;
   RETURN_IF_ERROR(SetShape(std::move(shape)));
-  RETURN_IF_ERROR(SetFounders(0));
-  return noted.value() != 0 ? noted.value() : old_id;
+  return SetFounders(0);
 }
 
 Status InterruptedRecovery(const std::string& directory) {
@@ -242,28 +236,29 @@ Status InterruptedRecovery(const std::string& directory) {
       " was interrupted: run holdfast --recover again, with --yes and the same nodes");
 }
 
-Result<bool> DataDirectory::IsRecovering() const { return fs_->Exists(path_ + kRecoveringFile); }
-
 namespace {
 
 // There are marks of what makes a directory no node's.
 Status CheckMayBeUsed(FileSystem* fs, const std::string& directory) {
-  const Result<bool> copied = fs->Exists(directory + kCopiedFile);
-  RETURN_IF_ERROR(copied.status());
-  if (copied.value()) {
+  ASSIGN_OR_RETURN(const bool is_copied, fs->Exists(directory + kCopiedFile));
+  if (is_copied) {
     return Status::InvalidArgument("data directory " + directory +
                                    " is a copy of one that another node uses, as its file `copied` "
                                    "says: delete it and start with an empty one");
   }
-  const Result<bool> importing = fs->Exists(directory + kImportingFile);
-  RETURN_IF_ERROR(importing.status());
-  if (importing.value()) {
+  ASSIGN_OR_RETURN(const bool is_importing, fs->Exists(directory + kImportingFile));
+  if (is_importing) {
     return Status::InvalidArgument("the import into data directory " + directory +
                                    " was interrupted: delete the directory and import again");
   }
-  const Result<bool> staged = fs->Exists(directory + kStagingDirectory);
-  RETURN_IF_ERROR(staged.status());
-  return staged.value() ? InterruptedRecovery(directory) : Status::Ok();
+  ASSIGN_OR_RETURN(const bool is_recovering, fs->Exists(directory + kRecoveringFile));
+  if (is_recovering) {
+    return Status::InvalidArgument(
+        "a release before 0.4.0 has left the recovery of data directory " + directory +
+        " half done: finish it with --recover of 0.5.0");
+  }
+  ASSIGN_OR_RETURN(const bool is_staged, fs->Exists(directory + kStagingDirectory));
+  return is_staged ? InterruptedRecovery(directory) : Status::Ok();
 }
 
 }  // namespace

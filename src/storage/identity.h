@@ -17,8 +17,8 @@
 //
 // `<dir>/recovery` has the changes of a recovery until they are applied (offline/draft.h), and the
 // directory is refused meanwhile. Up to 0.3.0 a recovery changed the groups one by one, under the
-// mark `<dir>/recovering`. A directory with that mark holds groups of both clusters, and has to be
-// recovered again. The mark has the old cluster's id; up to 0.2.0 it was empty.
+// mark `<dir>/recovering`. A directory with that mark holds groups of both clusters, and is
+// refused.
 #pragma once
 
 #include <cstdint>
@@ -87,11 +87,8 @@ class DataDirectory {
   Status BeginImport();
   Status EndImport();
 
-  // The node leaves its cluster, if it has one, for a new one. Returns the old cluster's id, also
-  // when an interrupted recovery has replaced it. Not atomic: for an offline::Draft.
-  Result<uint64_t> ChangeCluster(uint64_t cluster_id, uint64_t hash_seed, std::string shape);
-  // Whether it has the mark `recovering`.
-  Result<bool> IsRecovering() const;
+  // The node leaves its cluster, if it has one, for a new one. Not atomic: for an offline::Draft.
+  Status ChangeCluster(uint64_t cluster_id, uint64_t hash_seed, std::string shape);
 
  private:
   friend Result<DataDirectory> OpenDataDirectory(FileSystem* fs, const std::string& directory,

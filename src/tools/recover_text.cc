@@ -153,7 +153,6 @@ std::string DescribeNode(const NodeSummary& node) {
       fmt::format("{}: node {}", node.directory, cluster::FormatId(identity.node_id));
   text += identity.cluster_id == 0 ? ", in no cluster\n"
                                    : " of cluster " + cluster::FormatId(identity.cluster_id) + "\n";
-  if (node.recovering) text += "Its recovery was interrupted: run --recover again.\n";
   std::vector<std::vector<std::string>> rows = {{"group", "last term", "last index", "applied",
                                                  "last change (UTC)", "term", "vote", "store bytes",
                                                  "voters"}};

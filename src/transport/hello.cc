@@ -24,6 +24,13 @@ std::string Mac(std::string_view secret, Role role, std::string_view dialer_hell
   return HmacSha256(secret, proven);
 }
 
+std::string WaysToUpgrade() {
+  return fmt::format(
+      "run {} on all nodes until cluster_version is {}, or stop all nodes and upgrade them "
+      "together",
+      kPreviousRelease, kProtocolMin);
+}
+
 Status MalformedHello() { return Status::Corruption("not the hello of a Holdfast node"); }
 
 Status OneSecret(const Hello& own, const Hello& peer) {
@@ -54,6 +61,21 @@ bool HintsAt(std::string_view nonce, const std::string& secret) {
   return EqualInConstantTime(nonce.substr(salt.size()), hint);
 }
 
+Status CheckProtocols(const Hello& own, const Hello& peer) {
+  if (peer.protocol_max < own.protocol_min) {
+    return Status::Unsupported(fmt::format(
+        "node {:016x} runs a Holdfast before {}, which can't share a cluster with node {:016x}: {}",
+        peer.node_id, kPreviousRelease, own.node_id, WaysToUpgrade()));
+  }
+  if (own.protocol_max < peer.protocol_min) {
+    return Status::Unsupported(
+        fmt::format("node {:016x} is more than one release behind node {:016x}: upgrade one "
+                    "release at a time, or stop all nodes and upgrade them together",
+                    own.node_id, peer.node_id));
+  }
+  return Status::Ok();
+}
+
 Status Authorize(const Credentials& credentials, const Hello& own, const Hello& peer) {
   RETURN_IF_ERROR(CheckPeer(own, peer));
   return credentials.authorize ? credentials.authorize(peer) : Status::Ok();
@@ -64,8 +86,7 @@ Status Authorize(const Credentials& credentials, const Hello& own, const Hello& 
 bool AreParted(const Hello& dialer, const Hello& acceptor) {
   return dialer.expected_node_id == acceptor.node_id && dialer.cluster_id != 0 &&
          acceptor.cluster_id != 0 && dialer.cluster_id != acceptor.cluster_id &&
-         std::max(dialer.protocol_min, acceptor.protocol_min) <=
-             std::min(dialer.protocol_max, acceptor.protocol_max);
+         CheckProtocols(dialer, acceptor).ok();
 }
 
 Hello Introduce(const Credentials& credentials) {
@@ -81,8 +102,7 @@ Hello Introduce(const Credentials& credentials) {
 uint64_t Hello::run() const {
   uint64_t run = 0;
   ByteReader reader(nonce);
-  if (protocol_max < kProtocolWithRun || !reader.ReadFixed64(&run)) return 0;
-  return run;
+  return reader.ReadFixed64(&run) ? run : 0;
 }
 
 std::string EncodeHello(const Hello& hello) {
@@ -139,12 +159,7 @@ Status DecodeHello(std::string_view bytes, Hello* hello) {
 
 Status CheckPeer(const Hello& own, const Hello& peer) {
   const auto refuse = [](std::string why) { return Status::Unsupported(std::move(why)); };
-  if (std::max(own.protocol_min, peer.protocol_min) >
-      std::min(own.protocol_max, peer.protocol_max)) {
-    return refuse(fmt::format(
-        "node {:016x} speaks the protocol versions {}..{}, node {:016x} {}..{}", own.node_id,
-        own.protocol_min, own.protocol_max, peer.node_id, peer.protocol_min, peer.protocol_max));
-  }
+  RETURN_IF_ERROR(CheckProtocols(own, peer));
   if (own.data_format != peer.data_format) {
     return refuse(fmt::format("node {:016x} has data format {}, node {:016x} has {}", own.node_id,
                               own.data_format, peer.node_id, peer.data_format));
@@ -180,6 +195,13 @@ Status TooOld(const Hello& peer, uint16_t protocol) {
       fmt::format("the cluster has version {}, and node {:016x} runs an older Holdfast that reads "
                   "versions up to {}: install the one that the other nodes have",
                   protocol, peer.node_id, peer.protocol_max));
+}
+
+Status UpgradeIsUnfinished(const Hello& own, const Hello& peer) {
+  return Status::Unsupported(fmt::format(
+      "the cluster's upgrade to {0} wasn't finished when node {1:016x} got a later release, so "
+      "that node can't link to node {2:016x}, which runs {0}: {3}",
+      kPreviousRelease, own.node_id, peer.node_id, WaysToUpgrade()));
 }
 
 Status AlreadyLinked(raft::NodeId node, const std::string& address) {
@@ -224,6 +246,8 @@ Result<std::string> AcceptorHandshake::OnHello(std::string_view hello) {
   peer_bytes_ = hello;
   RETURN_IF_ERROR(DecodeHello(hello, &peer_));
   self_ = Introduce(*credentials_);
+  // At once, since an older dialer would give up by itself, and its log would name no remedy.
+  RETURN_IF_ERROR(CheckProtocols(self_, peer_));
   RETURN_IF_ERROR(OneSecret(self_, peer_));
   self_.expected_node_id = raft::kNoNode;
   self_bytes_ = EncodeHello(self_);

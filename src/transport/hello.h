@@ -22,8 +22,8 @@
 //
 // While a cluster gets a new secret, node by node, nodes know the previous one, too. The acceptor
 // has to prove one of them first. So the dialer's nonce ends with a hint at the dialer's secret, an
-// HMAC of the random bytes before it. Who has another one, or is of a release without hints, gets
-// the mac by the previous secret.
+// HMAC of the random bytes before it. A dialer that has another one gets the mac by the previous
+// secret.
 //
 // The nonce begins with a number that names the process, the same in all of its handshakes. So two
 // processes with one node's id are told apart from one that has dialed itself or started again: one
@@ -93,6 +93,8 @@ Status CheckPeer(const Hello& own, const Hello& peer);
 // Why a node that reads no versions from `protocol` on can't take part in a cluster that writes
 // them.
 Status TooOld(const Hello& peer, uint16_t protocol);
+// Why a member whose cluster hadn't reached kProtocolMin doesn't link to the previous release.
+Status UpgradeIsUnfinished(const Hello& own, const Hello& peer);
 // Why a node isn't let in while another process with its id is linked, from `address`.
 Status AlreadyLinked(raft::NodeId node, const std::string& address);
 // The highest version that both speak. REQUIRES: CheckPeer(own, peer).ok()

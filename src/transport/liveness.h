@@ -32,7 +32,7 @@ namespace holdfast::transport {
 struct GroupLiveness {
   uint32_t group = 0;
   uint64_t leads = 0;  // the term in which the sender leads; 0: it doesn't lead
-  // Its copy has yet to build search indexes. Only in a cluster of kProtocolWithIndexBuilds.
+  // Its copy has yet to build search indexes.
   bool lacks_indexes = false;
 
   bool operator==(const GroupLiveness&) const = default;

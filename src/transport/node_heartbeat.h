@@ -31,7 +31,7 @@ class NodeHeartbeat final : private PeerHandler {
   NodeHeartbeat& operator=(const NodeHeartbeat&) = delete;
 
   // ---- Any thread.
-  // Sets the nodes that get heartbeats. All of them speak kProtocolWithNodeHeartbeat.
+  // Sets the nodes that get heartbeats.
   void SetPeers(std::vector<Peer> peers);
   // Takes a connection from another node's heartbeat thread (Hello::core_index is kHeartbeatCore).
   void Adopt(AcceptedPeer accepted);

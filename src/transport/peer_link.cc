@@ -300,7 +300,6 @@ bool PeerLink::Admit(size_t size, size_t pending) {
 }
 
 bool PeerLink::GoesInPieces(size_t size, bool in_order, uint64_t lane) const {
-  if (protocol_ < kProtocolWithPieces) return false;
   return size > PieceSender::kPieceBytes || (in_order && pieces_.Waits(lane));
 }
 

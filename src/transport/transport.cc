@@ -340,9 +340,9 @@ bool Transport::StillSends(raft::NodeId to, ItemKind kind) const {
   return link != nullptr && link->StillSends(kind);
 }
 
-void Transport::CloseOlderThan(uint16_t protocol) {
+void Transport::CloseRefused(absl::FunctionRef<Status(const Hello& peer)> check) {
   for (const auto& [id, link] : up_) {
-    if (link->peer().protocol_max < protocol) link->Close(TooOld(link->peer(), protocol));
+    if (const Status status = check(link->peer()); !status.ok()) link->Close(status);
   }
 }
 

@@ -21,6 +21,7 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/functional/function_ref.h>
 
 #include <cstddef>
 #include <cstdint>
@@ -116,8 +117,8 @@ class Transport {
   // The ids of all links that are up.
   std::vector<uint64_t> LinkIds() const;
 
-  // Closes the links to nodes that can't read what version `protocol` writes.
-  void CloseOlderThan(uint16_t protocol);
+  // Closes each link whose peer fails the check, with that status.
+  void CloseRefused(absl::FunctionRef<Status(const Hello& peer)> check);
 
   // As PeerLink's, by Need(to); false also when there is no link, and none is about to be.
   // `stream`: an item may overtake those of other streams.

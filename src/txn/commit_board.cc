@@ -12,7 +12,6 @@ Status CommitBoard::Restore(uint32_t partition, std::string_view terms, uint64_t
   Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   line.terms = std::move(history);
-  line.has_record = !terms.empty();
   if (committed > 0) line.terms.Add(committed, term);
   line.committed = committed;
   return Status::Ok();
@@ -72,12 +71,6 @@ TermHistory CommitBoard::TermsOf(uint32_t partition) const {
   const Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   return line.terms;
-}
-
-bool CommitBoard::HasRecord(uint32_t partition) const {
-  const Line& line = lines_.at(partition);
-  const std::lock_guard lock(line.mutex);
-  return line.has_record;
 }
 
 CommitBoard::Told CommitBoard::Tell(uint32_t partition) const {

@@ -52,8 +52,6 @@ class CommitBoard {
   // kLost if any place is lost; else kOpen if any is open; else kKept.
   CommitStatus StatusOf(const std::vector<data::Place>& places) const;
   TermHistory TermsOf(uint32_t partition) const;
-  // Whether Restore was given a record of the partition's terms.
-  bool HasRecord(uint32_t partition) const;
 
   // ---- Partitions of which this node has no copy. Other nodes report their commits
   // (cluster/placement/remote_groups.h).
@@ -73,7 +71,6 @@ class CommitBoard {
     mutable std::mutex mutex;
     TermHistory terms;                  // guarded by mutex
     uint64_t committed = 0;             // guarded by mutex
-    bool has_record = false;            // guarded by mutex
     Told heard;                         // guarded by mutex
     mutable bool is_wanted = false;     // guarded by mutex
     mutable bool is_forgotten = false;  // guarded by mutex

@@ -49,10 +49,6 @@ class Resolver {
   // Judges an entry with effects. Entries come in log order. Corruption when the payload can't be
   // read.
   Result<Verdict> Judge(uint64_t index, uint64_t term, std::string_view payload);
-  // Whether the store has to keep the partition's terms: the log has had a part, or the store has a
-  // record of terms already. In an outdated record, the entries of a missing term would count for
-  // the term before.
-  bool MustStoreTerms() const { return last_.needs != nullptr || board_->HasRecord(partition_); }
 
  private:
   // Parses the needs of the entry's last part.

@@ -122,7 +122,6 @@ ExpireWhen ExpireWhenOf(std::string_view word) {
 void ExpireElements(ExecContext& ctx, const TimedType& of, Key* key, ExpireWhen when, int64_t at_ms,
                     engine::Args elements) {
   const bool is_over = ctx.IsOver(at_ms);
-  if (*key && !is_over && !ctx.MayWriteNewRecords(of.version)) return;
   CountedChange change(ctx, key, of.type);
   ctx.reply.Array(elements.size());
   for (const std::string_view element : elements) {

@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <string_view>
 
-#include "base/protocol.h"
 #include "partition/context.h"
 #include "types/options.h"
 
@@ -17,7 +16,6 @@ namespace holdfast::commands {
 struct TimedType {
   data::ObjectType type;
   // The first version of the cluster whose nodes all read their times (base/protocol.h).
-  uint16_t version;
   char letter;             // of the options FNX and FXX, or MNX and MXX
   std::string_view block;  // stands in front of their number
   // Errors: of a block that isn't there, has a number that is none, or another one.
@@ -31,7 +29,6 @@ struct TimedType {
 };
 inline constexpr TimedType kTimedFields = {
     .type = data::ObjectType::kHash,
-    .version = kProtocolWithNewRecords,
     .letter = 'F',
     .block = "FIELDS",
     .no_block = "ERR Mandatory argument FIELDS is missing or not at the right position",
@@ -42,7 +39,6 @@ inline constexpr TimedType kTimedFields = {
     .persists = "hpersist"};
 inline constexpr TimedType kTimedMembers = {
     .type = data::ObjectType::kSet,
-    .version = kProtocolWithExpiringMembers,
     .letter = 'M',
     .block = "MEMBERS",
     .no_block = "ERR Mandatory argument MEMBERS is missing or not at the right position",

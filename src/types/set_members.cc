@@ -113,10 +113,8 @@ void Saddex(ExecContext& ctx) {
   if (ElementsAreAsWanted(options, key, members)) {
     if (options.has_time && ctx.IsOver(options.at_ms)) {
       changes = DeleteMembers(ctx, &key, members);
-    } else if (!options.has_time || ctx.MayWriteNewRecords(kTimedMembers.version)) {
-      changes = AddWithTimes(ctx, &key, options, members);
     } else {
-      return;
+      changes = AddWithTimes(ctx, &key, options, members);
     }
   }
   ctx.reply.Integer(changes ? 1 : 0);

@@ -467,7 +467,7 @@ def nothing_is_half_done_when_leaders_change():
 
 @test
 def a_node_knows_the_version_of_its_cluster_before_anybody_leads():
-    """Else it would serve as if there were old nodes, which can't run a request over several partitions."""
+    """Else it would serve as if there were old nodes, and let such nodes in."""
     nodes = cluster(partitions=PARTITIONS, flush_interval_ms=60_000)
     with nodes[1].client() as c:
         version = c.info("raft")["cluster_version"]

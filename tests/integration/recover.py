@@ -204,14 +204,13 @@ def a_founder_that_has_lost_the_others_serves_again():
 
 
 @test
-def an_interrupted_recovery_has_to_run_again():
+def recovered_files_keep_their_owner():
     nodes = cluster(size=2)
     with nodes[0].client() as c:
         equal(c("SET", "k", "v"), "OK")
         equal(c("SEQNEXT", "n"), 1)
     equal(nodes[0].terminate(), 0)
     lose([nodes[1]])
-    (nodes[0].directory / "recovering").touch()
     owner = os.stat(nodes[0].directory).st_uid
     if os.geteuid() == 0:  # it runs as a service, and root recovers it
         owner = 1234
@@ -219,9 +218,6 @@ def an_interrupted_recovery_has_to_run_again():
             os.chown(path, owner, owner)
     else:
         skip_part("files of another user", "only root can give files away")
-    line = refused_start([*nodes[0].command()[1:]])
-    assert "interrupted" in line and "--recover" in line, line
-    assert "interrupted" in output("--inspect", nodes[0].directory)
     output("--recover", nodes[0].directory, "--yes")
     equal({path.stat().st_uid for path in nodes[0].directory.rglob("*")}, {owner})
     alone(nodes[0])

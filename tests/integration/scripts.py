@@ -10,7 +10,7 @@ import re
 import threading
 import time
 
-from harness import PATIENCE, SLOWNESS, ReplyError, Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, SLOWNESS, ReplyError, Server, equal, long, main, refused_start, scaled, test, wait_for
 from loop_time import loop_clock
 from nodes import cluster, leader_of, others
 from running_scripts import ENDLESS, WHILE_HELD, begin_script, holding
@@ -297,12 +297,10 @@ def memory_is_limited():
 
 @test
 def a_limit_of_memory_that_is_too_large():
-    """Earlier versions took any; Lua can't use more than 1 GB."""
-    server = Server(lua_memory_limit="3gb")
-    assert "lua-memory-limit is 1gb instead of 3gb" in server.log_text()
-    with server.client() as c:
-        equal(c("CONFIG", "GET", "lua-memory-limit"), [b"lua-memory-limit", b"1073741824"])
-        reason = "argument must be between 4194304 and 1073741824 inclusive"
+    """Lua can't use more than 1 GB."""
+    reason = "argument must be between 4194304 and 1073741824 inclusive"
+    assert reason in refused_start(["--lua-memory-limit", "3gb"])
+    with Server().client() as c:
         assert reason in c.error("CONFIG", "SET", "lua-memory-limit", "2gb")
 
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/protocol.h"
 #include "node.h"
 #include "partition/txn/workspace.h"
 #include "request/errors.h"
@@ -114,8 +113,6 @@ bool Core::Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,
 }
 
 void Core::Close(uint64_t, Status why) { CHECK_MSG(false, why.message().c_str()); }
-
-uint16_t Core::ProtocolOf(uint64_t) const { return kProtocolMax; }
 
 engine::PeerCore Core::PeerOf(uint64_t link) const {
   engine::PeerCore peer = node_->options().surroundings->PeerOf(link);

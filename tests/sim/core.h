@@ -65,7 +65,7 @@ class Core final : public engine::RouteHost, public engine::PeerLinks {
   uint64_t LinkTo(raft::NodeId peer) const override;
   bool Send(uint64_t link, transport::ItemKind kind, std::string_view bytes, uint64_t) override;
   void Close(uint64_t link, Status why) override;
-  uint16_t ProtocolOf(uint64_t) const override;
+  bool IsUp(uint64_t) const override { return true; }
   engine::PeerCore PeerOf(uint64_t link) const override;
   bool PeerLives(uint64_t link, int64_t) const override;
   size_t max_item_bytes() const override { return SIZE_MAX; }

@@ -262,7 +262,7 @@ void World::Drill(Report* found) {
     auto read = node.ReadDisks(&recovery);
     if (!read.ok()) return found->Violation("a survivor can't be read: " + read.status().message());
     logs.push_back(std::move(read).value());
-    offline::Survivor survivor{machine->id(), partitions_, true, {}};
+    offline::Survivor survivor{machine->id(), partitions_, {}};
     for (const data::Share& share : lineage_.groups()) {
       raft::Restored& log = logs.back()[share.id];
       if (mutant_ == Mutant::kLeftMakesMajority && log.left_at != 0) log = {};

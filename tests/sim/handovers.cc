@@ -108,7 +108,7 @@ std::optional<std::string> ParcelFaults::Distort(std::string_view bytes) {
   }
   if (mutant_ == Mutant::kParcelGapAdopted) parcel->place.number -= lost_;
   if (mutant_ == Mutant::kChangeNotNoted) DropRepeatedKeys(&*parcel);
-  return engine::EncodeParcel(*parcel, /*is_whole=*/true);
+  return engine::EncodeParcel(*parcel);
 }
 
 std::vector<ParcelFaults::Sending> ParcelFaults::Carry(std::string_view bytes, Done done) {

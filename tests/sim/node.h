@@ -140,7 +140,7 @@ struct NodeOptions {
   bool has_histories = false;     // then they stay apart for a third of the time
   bool runs_distributed = false;  // then for two thirds, and it runs distributed transactions
   bool has_moves = false;  // partitions live on some of the nodes, and plans name their leaders
-  bool has_notes = false;  // false: as in a cluster with a node of 0.4.0
+  bool has_notes = false;  // see PartitionHost::UsesNotes
   bool rots = false;       // its stores go bad
 };
 
@@ -298,9 +298,7 @@ class Node final : public engine::PartitionHost {
                 ParcelFaults::Done done) override;
   engine::ParcelSizes parcel_sizes() const override { return parcel_sizes_; }
   void TellWaiting() override { tells_waiting_ = true; }
-  bool AllRead(uint16_t version) const override {
-    return version < kProtocolWithNotes || options_.has_notes;
-  }
+  bool UsesNotes() const override { return options_.has_notes; }
   uint64_t process_name() const override;
   void TellOrigins(engine::LogNews news) override;
 

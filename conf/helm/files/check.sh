@@ -51,7 +51,7 @@ why_needed() {
   case $said in
     OK) ;;
     ERR* | NOPERM* | *NOAUTH*)
-      # It runs 0.4.0, or doesn't let this job ask. At worst, one partition has copies at all of these pods.
+      # It doesn't let this job ask. At worst, one partition has copies at all of these pods.
       copies=$(ask "$1" CONFIG GET replication-factor | grep -x '[1-9][0-9]*' || echo 5)
       count=$(echo "$pods" | wc -w)
       if [ "$copies" -gt "$count" ]; then copies=$count; fi

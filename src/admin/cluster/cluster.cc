@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/meta/users.h"
 #include "cluster/standby/roles.h"
@@ -58,9 +59,9 @@ Key FindNode(ExecContext& ctx, const std::string& name, NodeRecord* record) {
   return static_cast<bool>(*key);
 }
 
-// What all nodes can read.
-uint16_t VersionOf(ExecContext& ctx) {
-  uint16_t version = cluster::kFirstVersion;
+// 0: there is no record.
+uint16_t StoredVersion(ExecContext& ctx) {
+  uint16_t version = 0;
   const Key key = ctx.FindForWriteIn(0, cluster::kVersionKey);
   if (key) CHECK(cluster::DecodeVersion(key.object->value(), &version).ok());
   return version;
@@ -84,7 +85,6 @@ void ClusterAddnode(ExecContext& ctx) {
   if (ctx.args.size() > 7) return ctx.ErrorArity();
   NodeRecord wanted;
   if (ctx.args.size() > 6) {
-    if (VersionOf(ctx) < cluster::kVersionWithEtcd) return ctx.Error(engine::kOldNodes);
     wanted.etcd_url = ctx.args[6];
     if (!IsPlain(wanted.etcd_url)) return ctx.Error("ERR Invalid URL for etcd");
   }
@@ -99,7 +99,6 @@ void ClusterAddnode(ExecContext& ctx) {
     if (!ParseUint64(ctx.args[5], &port) || port == 0 || port > UINT16_MAX) {
       return ctx.Error("ERR Invalid port for TLS");
     }
-    if (VersionOf(ctx) < cluster::kVersionWithTlsPort) return ctx.Error(engine::kOldNodes);
     wanted.tls_port = static_cast<uint16_t>(port);
   }
   NodeRecord present;
@@ -174,8 +173,7 @@ void ClusterSetnode(ExecContext& ctx) {
 void ClusterSetpartition(ExecContext& ctx) {
   uint64_t number;
   PartitionRecord wanted;
-  if (ctx.args.size() > (VersionOf(ctx) < cluster::kVersionWithTerm ? 7 : 8))
-    return ctx.ErrorArity();
+  if (ctx.args.size() > 8) return ctx.ErrorArity();
   if (!ParseUint64(ctx.args[2], &number) || number > UINT32_MAX) return ctx.Error(kBadPartition);
   if (!ParseUint64(ctx.args[3], &wanted.epoch) || !cluster::ParseIds(ctx.args[4], &wanted.voters) ||
       !cluster::ParseIds(ctx.args[5], &wanted.learners) || wanted.voters.empty() ||
@@ -206,7 +204,7 @@ void ClusterSetversion(ExecContext& ctx) {
     return ctx.Error("ERR Invalid version: a number up to " + std::to_string(kProtocolMax) +
                      " is expected");
   }
-  const uint16_t present = VersionOf(ctx);
+  const uint16_t present = StoredVersion(ctx);
   if (wanted < present) return ctx.Error("ERR The version of a cluster never goes back");
   if (wanted > present) {
     Key key = ctx.FindForWriteIn(0, cluster::kVersionKey);
@@ -302,10 +300,7 @@ namespace {
     return id == group.self() || group.StatusOf(id).value_or(raft::PeerStatus()).active;
   };
   const engine::SlotMap& map = ctx.partition().host()->core()->engine().map();
-  const std::string why =
-      all.view().version < kProtocolWithStandbys
-          ? "a node of an earlier release wouldn't go by it: upgrade all nodes first"
-          : cluster::WhyNotRoles(all.view(), map, roles, reaches);
+  const std::string why = cluster::WhyNotRoles(all.view(), map, roles, reaches);
   if (!why.empty()) ctx.Error(engine::ConfigSetFailed(name, why));
   return why.empty();
 }

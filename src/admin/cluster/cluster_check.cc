@@ -13,7 +13,6 @@
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "cluster/meta/view.h"
 #include "cluster/repair/repairer.h"
 #include "request/errors.h"
@@ -87,7 +86,6 @@ void ContinueCheck(const std::shared_ptr<CheckCommand>& command) {
 
 void ClusterCheck(engine::SessionContext& ctx) {
   if (ctx.args.size() > 3) return ctx.Error(engine::kSyntaxError);
-  if (!ctx.core.AllRead(kProtocolWithChecks)) return ctx.Error(engine::kOldNodes);
   std::span<const engine::SlotMap::Row> groups = ctx.core.engine().map().groups();
   if (ctx.args.size() == 3) {
     const engine::SlotMap::Row* const row = NamedGroup(ctx);
@@ -109,7 +107,6 @@ void ClusterRepair(engine::SessionContext& ctx) {
     return ctx.Error("ERR This is node " + cluster::FormatId(engine.identity().node_id) +
                      ": send the command to the node whose copy is to be replaced");
   }
-  if (!ctx.core.AllRead(kProtocolWithChecks)) return ctx.Error(engine::kOldNodes);
   if (!row->standing->has_copy()) {
     return ctx.Error("ERR This node has no copy of the partition, or is getting a new one already");
   }

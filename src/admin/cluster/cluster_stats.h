@@ -2,8 +2,7 @@
 //
 // The question travels as one about clients does (cluster/subscribers.h), whose answers are numbers
 // by name that are added up. Here a name is "<node> <field>", so cores report their parts, and
-// leaders the lag of other nodes. A text is a name "<node> <field>=<text>". Nodes of 0.3.0 answer
-// nothing.
+// leaders the lag of other nodes. A text is a name "<node> <field>=<text>".
 #pragma once
 
 #include "cluster/subscribers.h"

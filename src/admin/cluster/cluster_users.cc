@@ -14,7 +14,6 @@
 #include "admin/services.h"
 #include "base/check.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "cluster/meta/meta_table.h"
 #include "cluster/meta/users.h"
 #include "config/redact.h"
@@ -58,24 +57,11 @@ bool AreRecords(ExecContext& ctx) {
   return static_cast<bool>(ctx.FindForWriteIn(0, cluster::kUsersMark));
 }
 
-// Whether all nodes can read the user's rules, since older ones don't know limits and databases. If
-// not, the error is written.
-bool MayStore(ExecContext& ctx, const AclUser& user) {
-  if (!std::ranges::all_of(user.selectors(), &engine::AclSelector::all_databases))
-    return ctx.MayWriteNewRecords(kProtocolWithMoreDatabases);
-  return user.share() == nullptr || ctx.MayWriteNewRecords();
-}
-
-// Makes this node's own users records, the first time that anything is changed. False: it can't,
-// and the error is written.
-bool MakeRecords(ExecContext& ctx) {
-  if (AreRecords(ctx)) return true;
-  for (const auto& [name, user] : OwnUsers(ctx)) {
-    if (!MayStore(ctx, *user)) return false;
-  }
+// Makes this node's own users records, the first time that anything is changed.
+void MakeRecords(ExecContext& ctx) {
+  if (AreRecords(ctx)) return;
   (void)PutMetaKey(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
   for (const auto& [name, user] : OwnUsers(ctx)) (void)PutUser(ctx, *user);
-  return true;
 }
 
 // The user's record; while there are no records, the user from this node's files.
@@ -120,14 +106,13 @@ void SetOne(ExecContext& ctx) {
   const std::string wrong =
       engine::ApplyRules(TableOf(ctx), ctx.args.subspan(4), ctx.config().acl_all_channels, &user);
   if (!wrong.empty()) return ctx.Error("ERR " + wrong);
-  if (!MayStore(ctx, user)) return;
   if (user.Describe(TableOf(ctx)).size() > cluster::kMaxUserBytes) {
     return ctx.Error(kTooManyRules);
   }
   if (!present && ctx.partition().keyspace().Logical(0)->table.size() >= cluster::kMaxUsers) {
     return ctx.Error("ERR There are too many users");
   }
-  if (!MakeRecords(ctx)) return;
+  MakeRecords(ctx);
   const uint64_t revision = PutUser(ctx, user);
   ctx.reply.Array(2);
   ctx.reply.Integer(static_cast<int64_t>(revision));
@@ -140,7 +125,7 @@ void DeleteSome(ExecContext& ctx) {
   if (std::find(names.begin(), names.end(), "default") != names.end()) {
     return ctx.Error("ERR The 'default' user cannot be removed");
   }
-  if (!MakeRecords(ctx)) return;
+  MakeRecords(ctx);
   uint64_t revision = 0;
   int64_t deleted = 0;
   for (const std::string_view name : names) {
@@ -177,7 +162,6 @@ void Replace(ExecContext& ctx) {
         !engine::ReadUser(TableOf(ctx), ctx.args[i + 1], &user)) {
       return ctx.Error(engine::kSyntaxError);
     }
-    if (!MayStore(ctx, user)) return;
     users.insert_or_assign(std::string(ctx.args[i]), std::move(user));
   }
   if (users.size() > cluster::kMaxUsers) return ctx.Error("ERR There are too many users");

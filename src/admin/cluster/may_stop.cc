@@ -20,7 +20,6 @@
 #include "admin/deferred.h"
 #include "admin/rows.h"
 #include "admin/services.h"
-#include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "dispatch/partition_askers.h"
 #include "raft/quorum.h"
@@ -37,87 +36,55 @@ std::string NameInErrors(const engine::SlotMap& map, uint32_t group) {
   return fmt::format("partition {}", map.Get(group).number);
 }
 
-// Asks all leaders at once, and again while they say no. Client's core only.
-class StopQuestion final : public std::enable_shared_from_this<StopQuestion> {
- public:
-  explicit StopQuestion(std::shared_ptr<Deferred> deferred)
-      : deferred_(std::move(deferred)), home_(deferred_->home()), askers_(&home_) {}
-
-  void Begin(const std::vector<engine::SlotMap::Row>& groups) {
-    for (const engine::SlotMap::Row& row : groups) {
-      const std::string name = NameInErrors(home_.engine().map(), row.id);
-      doubts_[row.id] = {name, "CLUSTERDOWN " + name + " has no leader that answers"};
-    }
-    home_.RunAfter(kMayStopWaitMs, [weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->Answer();
-    });
-    for (const engine::SlotMap::Row& row : groups) Ask(row.id, 0);
-  }
-
- private:
-  struct Doubt {
-    std::string group;  // its name in errors
-    std::string error;
-  };
-
-  void Ask(uint32_t group, int64_t index) {
-    if (deferred_ == nullptr) return;
-    const std::string node = cluster::FormatId(home_.engine().identity().node_id);
-    askers_.Of(group).Call(
-        {"cluster", "canspare", std::to_string(group), node, std::to_string(index)},
-        [self = shared_from_this(), group](const resp::Reply& reply) {
-          // Later: the client that has brought the reply goes away with this object.
-          self->home_.RunAfter(0, [self, group, reply] { self->Take(group, reply); });
-        });
-  }
-
-  void Take(uint32_t group, const resp::Reply& reply) {
-    Doubt& doubt = doubts_.at(group);
-    int64_t index = 0;
-    if (reply.elements.size() != 2) {
-      doubt.error = "TRYAGAIN the leader of " + doubt.group + " can't tell now: " + reply.string;
-    } else if (reply.elements[1].string.empty()) {
-      doubts_.erase(group);
-      if (doubts_.empty()) Answer();
-      return;
-    } else {
+// Asks the group's leader until that can spare this node. Meanwhile `doubt` is the error for the
+// client, and at the end it is empty.
+engine::Task<> AwaitConsent(engine::InternalClient& asker, uint32_t group, std::string* doubt) {
+  const engine::Engine& engine = asker.core->engine();
+  const std::string name = NameInErrors(engine.map(), group);
+  const std::string node = cluster::FormatId(engine.identity().node_id);
+  *doubt = "CLUSTERDOWN " + name + " has no leader that answers";
+  int64_t index = 0;
+  while (true) {
+    const resp::Reply reply = co_await asker.Ask(
+        {"cluster", "canspare", std::to_string(group), node, std::to_string(index)});
+    if (reply.elements.size() == 2) {
       index = reply.elements[0].integer;
-      doubt.error = reply.elements[1].string;
+      *doubt = reply.elements[1].string;
+    } else {
+      index = 0;
+      *doubt = "TRYAGAIN the leader of " + name + " can't tell now: " + reply.string;
     }
-    home_.RunAfter(kMayStopAskAgainMs,
-                   [self = shared_from_this(), group, index] { self->Ask(group, index); });
+    if (doubt->empty()) co_return;
+    co_await engine::Sleep(*asker.core, kMayStopAskAgainMs);
   }
+}
 
-  // Only the first call counts.
-  void Answer() {
-    const std::shared_ptr<Deferred> deferred = std::exchange(deferred_, nullptr);
-    if (deferred == nullptr) return;
-    doubts_.empty() ? deferred->FinishOk() : deferred->FinishError(doubts_.begin()->second.error);
+engine::Task<> AnswerMaystop(std::shared_ptr<Deferred> deferred, std::vector<uint32_t> groups) {
+  engine::PartitionAskers askers(&deferred->home());
+  std::map<uint32_t, std::string> doubts;  // by group
+  std::vector<engine::Task<>> questions;
+  for (const uint32_t id : groups)
+    questions.push_back(AwaitConsent(askers.Of(id), id, &doubts[id]));
+  co_await engine::Within(deferred->home(), kMayStopWaitMs, engine::All(std::move(questions)));
+  for (const auto& [id, doubt] : doubts) {
+    if (!doubt.empty()) co_return deferred->FinishError(doubt);
   }
-
-  std::shared_ptr<Deferred> deferred_;  // null once it is answered
-  engine::Core& home_;
-  engine::PartitionAskers askers_;
-  std::map<uint32_t, Doubt> doubts_;  // the groups whose leaders haven't agreed, by id
-};
+  deferred->FinishOk();
+}
 
 void ClusterMaystop(engine::SessionContext& ctx) {
   const engine::Engine& engine = ctx.core.engine();
   if (ctx.core.redirect_after_removal) return ctx.reply.Ok();
   if (!engine.in_cluster()) return ctx.Error("NOQUORUM this node is alone, and has the only copy");
-  if (!ctx.core.AllRead(kProtocolWithMayStop)) {
-    return ctx.Error(
-        "ERR a node of the cluster runs an older version, which can't tell: see CLUSTER NODES");
-  }
   const cluster::View& view = ServicesOf(engine).cluster->view(ctx.core);
-  std::vector<engine::SlotMap::Row> groups;
+  std::vector<uint32_t> groups;
   for (const engine::SlotMap::Row& row : engine.map().groups()) {
     // A partition that other nodes have lost is no reason to keep this one.
     const cluster::PartitionRecord& record = view.RecordOf(row.id);
     const bool is_elsewhere = !record.voters.empty() && !record.Has(engine.identity().node_id);
-    if (!is_elsewhere || engine.LeaderOf(row.id) != raft::kNoNode) groups.push_back(row);
+    if (!is_elsewhere || engine.LeaderOf(row.id) != raft::kNoNode) groups.push_back(row.id);
   }
-  std::make_shared<StopQuestion>(Deferred::Make(ctx))->Begin(groups);
+  ctx.core.Spawn(AnswerMaystop(Deferred::Make(ctx), std::move(groups)));
 }
 
 // Why the leader can't count on this voter for the entry `index`; empty: it can.

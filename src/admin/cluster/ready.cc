@@ -19,7 +19,6 @@
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/repair/repairer.h"
 #include "dispatch/partition_askers.h"
@@ -45,7 +44,7 @@ bool HasLostMajority(Core& core, uint32_t partition) {
   const cluster::Cluster* const cluster = ServicesOf(core).cluster;
   if (cluster == nullptr) return false;
   const cluster::View& view = cluster->view(core);
-  if (!view.plans.has_places() || view.version < kProtocolWithFollowerQuestions) return false;
+  if (!view.plans.has_places()) return false;
   const std::vector<raft::NodeId>& voters = view.RecordOf(partition).voters;
   const auto reaches = [&core](raft::NodeId id) {
     return id == core.engine().identity().node_id || core.Reaches(id);
@@ -53,99 +52,94 @@ bool HasLostMajority(Core& core, uint32_t partition) {
   return !voters.empty() && 2 * std::ranges::count_if(voters, reaches) <= std::ssize(voters);
 }
 
-// Asks all leaders at once. A leader answers when a majority has confirmed that it leads. Client's
-// core only.
-class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
- public:
-  explicit ReadyQuestion(std::shared_ptr<Deferred> deferred)
-      : deferred_(std::move(deferred)), home_(deferred_->home()), askers_(&home_) {}
+struct LeadersAnswers {
+  size_t missing = 0;
+  std::map<uint32_t, uint64_t> ends;  // of the leaders' logs, by partition
+  std::string fault;                  // the first error; empty: none
 
-  // `lost`: the partitions that aren't among `led`.
-  void Ask(const std::vector<uint32_t>& led, const std::vector<uint32_t>& lost) {
-    missing_ = led.size() + (lost.empty() ? 0 : 1);
-    home_.RunAfter(kReadyWaitMs, [weak = weak_from_this()] {
-      const auto self = weak.lock();
-      if (self == nullptr) return;
-      self->Answer(self->missing_ == 0 ? "CLUSTERDOWN this node is still catching up with the "
-                                         "leaders, or building its search indexes"
-                                       : "CLUSTERDOWN " + std::to_string(self->missing_) +
-                                             " partitions have a leader that doesn't answer");
-    });
-    for (const uint32_t p : led) {
-      // Looks at no key, so that it waits for no write, which a full disk may hold up.
-      askers_.Of(p).Call(
-          {"cluster", "wait", std::to_string(p), "0", "1"},
-          [self = shared_from_this(), p](const resp::Reply& reply) { self->TakeEnd(p, reply); });
-    }
-    if (lost.empty()) return;
-    std::vector<std::string> words = {"cluster", "hasleader"};
-    for (const uint32_t p : lost) words.push_back(std::to_string(p));
-    engine::InternalClient& asker = askers_.Of(home_.engine().map().meta().id);
-    asker.Call(std::move(words),
-               [self = shared_from_this(),
-                fault = LacksLeader(home_.engine(), lost.front())](const resp::Reply& reply) {
-                 self->Take(reply.is_error() || reply.integer > 0 ? fault : "");
-               });
+  void Note(std::string_view error) {
+    --missing;
+    if (fault.empty()) fault = error;
   }
-
- private:
-  void TakeEnd(uint32_t partition, const resp::Reply& reply) {
-    if (reply.elements.size() == 2)
-      ends_[partition] = static_cast<uint64_t>(reply.elements[1].integer);
-    // A leader that is busy with a script is there, too.
-    const bool there =
-        !reply.is_error() || reply.string.starts_with("BUSY") || reply.string == engine::kReshaped;
-    Take(there ? "" : reply.string);
-  }
-
-  void Take(const std::string& fault) {
-    if (fault_.empty()) fault_ = fault;
-    if (--missing_ > 0) return;
-    // Later: the client that has brought the reply goes away with this object.
-    home_.RunAfter(0, [self = shared_from_this()] { self->AwaitCopies(); });
-  }
-
-  void AwaitCopies() {
-    engine::Engine& engine = home_.engine();
-    // A node with a full disk never catches up, and passes its clients' requests on all the same.
-    if (deferred_ == nullptr || !fault_.empty() || engine.counters().has_caught_up ||
-        home_.DiskIsFull()) {
-      return Answer(fault_);
-    }
-    const auto has_all = [ends = ends_](Core& core) {
-      return std::ranges::all_of(core.partitions(), [&ends](const auto& one) {
-        const auto it = ends.find(one->id());
-        if (it == ends.end()) return true;
-        if (one->awaits_repair()) return false;
-        if (!one->has_copy()) return true;
-        return (one->ready() || one->applied_index() >= it->second) && !one->indexes().IsBuilding();
-      });
-    };
-    engine.Gather<bool>(home_, has_all, [self = shared_from_this()](const std::vector<bool>& all) {
-      const bool is_behind = std::ranges::count(all, false) > 0;
-      if (!is_behind) self->home_.engine().counters().has_caught_up = true;
-      self->home_.RunAfter(is_behind ? kCaughtUpLookMs : 0, [self] { self->AwaitCopies(); });
-    });
-  }
-
-  // Once; an empty `fault` is good news.
-  void Answer(const std::string& fault) {
-    if (deferred_ == nullptr) return;
-    if (fault.empty()) {
-      deferred_->FinishOk();
-    } else {
-      deferred_->FinishError(fault);
-    }
-    deferred_ = nullptr;
-  }
-
-  std::shared_ptr<Deferred> deferred_;  // null once it is answered
-  Core& home_;
-  engine::PartitionAskers askers_;
-  size_t missing_ = 0;                 // questions without an answer
-  std::map<uint32_t, uint64_t> ends_;  // of the leaders' logs, by partition
-  std::string fault_;                  // the first error
 };
+
+// A leader answers when a majority has confirmed that it leads.
+engine::Task<> AskForLogEnd(engine::InternalClient& asker, uint32_t partition,
+                            LeadersAnswers* answers) {
+  // Looks at no key, so that it waits for no write, which a full disk may hold up.
+  const resp::Reply reply =
+      co_await asker.Ask({"cluster", "wait", std::to_string(partition), "0", "1"});
+  if (reply.elements.size() == 2) {
+    answers->ends[partition] = static_cast<uint64_t>(reply.elements[1].integer);
+  }
+  // A leader that is busy with a script is there, too.
+  const bool is_there =
+      !reply.is_error() || reply.string.starts_with("BUSY") || reply.string == engine::kReshaped;
+  answers->Note(is_there ? "" : reply.string);
+}
+
+// Asks the meta group's leader whether it knows no leader of these partitions either.
+engine::Task<> ConfirmLost(engine::InternalClient& asker, const std::vector<uint32_t>& lost,
+                           LeadersAnswers* answers) {
+  const std::string fault = LacksLeader(asker.core->engine(), lost.front());
+  std::vector<std::string> words = {"cluster", "hasleader"};
+  for (const uint32_t partition : lost) words.push_back(std::to_string(partition));
+  const resp::Reply reply = co_await asker.Ask(std::move(words));
+  answers->Note(reply.is_error() || reply.integer > 0 ? fault : "");
+}
+
+engine::Task<> AwaitOwnCopies(Core& home, std::map<uint32_t, uint64_t> ends) {
+  const auto has_all = [ends](Core& core) {
+    return std::ranges::all_of(core.partitions(), [&ends](const auto& one) {
+      const auto it = ends.find(one->id());
+      if (it == ends.end()) return true;
+      if (one->awaits_repair()) return false;
+      if (!one->has_copy()) return true;
+      return (one->ready() || one->applied_index() >= it->second) && !one->indexes().IsBuilding();
+    });
+  };
+  // A node with a full disk never catches up, and passes its clients' requests on all the same.
+  while (!home.engine().counters().has_caught_up && !home.DiskIsFull()) {
+    const std::vector<bool> cores = co_await home.engine().Gather<bool>(home, has_all);
+    if (std::ranges::contains(cores, false)) {
+      co_await engine::Sleep(home, kCaughtUpLookMs);
+    } else {
+      home.engine().counters().has_caught_up = true;
+    }
+  }
+}
+
+// `lost`: the partitions that aren't among `led`.
+engine::Task<> AwaitReadiness(Core& home, std::vector<uint32_t> led, std::vector<uint32_t> lost,
+                              LeadersAnswers* answers) {
+  engine::PartitionAskers askers(&home);
+  std::vector<engine::Task<>> questions;
+  for (const uint32_t id : led) questions.push_back(AskForLogEnd(askers.Of(id), id, answers));
+  if (!lost.empty()) {
+    questions.push_back(ConfirmLost(askers.Of(home.engine().map().meta().id), lost, answers));
+  }
+  answers->missing = questions.size();
+  co_await engine::All(std::move(questions));
+  if (answers->fault.empty()) co_await AwaitOwnCopies(home, answers->ends);
+}
+
+engine::Task<> AnswerReady(std::shared_ptr<Deferred> deferred, std::vector<uint32_t> led,
+                           std::vector<uint32_t> lost) {
+  Core& home = deferred->home();
+  LeadersAnswers answers;
+  const bool is_in_time =
+      co_await engine::Within(home, kReadyWaitMs, AwaitReadiness(home, led, lost, &answers));
+  if (is_in_time) {
+    answers.fault.empty() ? deferred->FinishOk() : deferred->FinishError(answers.fault);
+  } else if (answers.missing > 0) {
+    deferred->FinishError("CLUSTERDOWN " + std::to_string(answers.missing) +
+                          " partitions have a leader that doesn't answer");
+  } else {
+    deferred->FinishError(
+        "CLUSTERDOWN this node is still catching up with the leaders, or building its search "
+        "indexes");
+  }
+}
 
 void ClusterReady(SessionContext& ctx) {
   const bool needs_all = ctx.args.size() == 3 && EqualsIgnoreCase(ctx.args[2], "ALL");
@@ -170,7 +164,7 @@ void ClusterReady(SessionContext& ctx) {
   if (ctx.core.access().doubts_users()) {
     return ctx.Error("CLUSTERDOWN this node has not learned the cluster's users since its start");
   }
-  std::make_shared<ReadyQuestion>(Deferred::Make(ctx))->Ask(led, lost);
+  ctx.core.Spawn(AnswerReady(Deferred::Make(ctx), std::move(led), std::move(lost)));
 }
 
 void ClusterHasleader(engine::ExecContext& ctx) {

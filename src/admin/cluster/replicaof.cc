@@ -24,54 +24,37 @@ using engine::SessionContext;
 // As long as a name in DNS may be.
 constexpr size_t kMostHostBytes = 255;
 
-// One request to CLUSTER SOURCE, and its answer.
-class SourceQuestion : public std::enable_shared_from_this<SourceQuestion> {
- public:
-  using Answer = std::function<void(const resp::Reply& result, resp::Writer& reply)>;
-
-  SourceQuestion(std::shared_ptr<Deferred> deferred, Answer answer)
-      : deferred_(std::move(deferred)),
-        answer_(std::move(answer)),
-        asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {}
-
-  void Ask(const std::vector<std::string>& words) {
-    Call("source", words, [self = shared_from_this(), words](const resp::Reply& result) {
-      result.string == engine::kReshaped ? self->Ask(words) : self->Finish(result);
-    });
+// Runs a subcommand of CLUSTER at the first partition.
+engine::Task<resp::Reply> AskFirstPartition(engine::Core& core, std::vector<std::string> words) {
+  const engine::CommandTable& table = core.engine().commands();
+  const engine::Command& command = *table.FindSubcommand(*table.Find("cluster"), words[1]);
+  engine::InternalClient asker(&core);
+  while (true) {
+    resp::Reply reply = co_await asker.AskOn(core.engine().map().first().id, command, words);
+    if (reply.string != engine::kReshaped) co_return reply;
   }
+}
 
+void PassOn(const resp::Reply& result, Deferred* deferred) {
+  if (result.is_error()) return deferred->FinishError(result.string);
+  deferred->Finish([&result](resp::Writer& reply) { reply.Simple(result.string); });
+}
+
+engine::Task<> FollowSource(std::shared_ptr<Deferred> deferred, std::string host,
+                            std::string port) {
+  const resp::Reply result =
+      co_await AskFirstPartition(deferred->home(), {"CLUSTER", "source", "FOLLOW", host, port});
+  PassOn(result, deferred.get());
+}
+
+engine::Task<> LeaveSource(std::shared_ptr<Deferred> deferred) {
   // CLUSTER SOURCE brings all partitions to one node. That is spared when no Redis is followed.
-  void AskIfFollowing(std::vector<std::string> words) {
-    Call("following", {},
-         [self = shared_from_this(), words = std::move(words)](const resp::Reply& result) {
-           result.string == redis::kNoSource ? self->Finish(result) : self->Ask(words);
-         });
+  resp::Reply result = co_await AskFirstPartition(deferred->home(), {"CLUSTER", "following"});
+  if (result.string != redis::kNoSource) {
+    result = co_await AskFirstPartition(deferred->home(), {"CLUSTER", "source", "LEAVE"});
   }
-
- private:
-  void Call(const std::string& subcommand, std::vector<std::string> words,
-            absl::AnyInvocable<void(const resp::Reply&)> done) {
-    const engine::Engine& engine = deferred_->home().engine();
-    const engine::CommandTable& table = engine.commands();
-    words.insert(words.begin(), {"CLUSTER", subcommand});
-    asker_->CallOn(engine.map().first().id,
-                   *table.FindSubcommand(*table.Find("cluster"), subcommand), std::move(words),
-                   std::move(done));
-  }
-
-  void Finish(const resp::Reply& result) {
-    deferred_->Finish([&](resp::Writer& reply) { answer_(result, reply); });
-    // The client that has brought the answer outlives this call.
-    deferred_->home().RunAfter(0, [self = shared_from_this()] {});
-  }
-
-  const std::shared_ptr<Deferred> deferred_;
-  const Answer answer_;
-  const std::unique_ptr<engine::InternalClient> asker_;
-};
-
-void PassOn(const resp::Reply& result, resp::Writer& reply) {
-  result.is_error() ? reply.Error(result.string) : reply.Simple(result.string);
+  // Nobody is followed: fine, as in Redis.
+  result.string == redis::kNoSource ? deferred->FinishOk() : PassOn(result, deferred.get());
 }
 
 // REPLICAOF host port | NO ONE
@@ -79,22 +62,13 @@ void Replicaof(SessionContext& ctx) {
   const std::string host(ctx.args[1]);
   const std::string port(ctx.args[2]);
   if (EqualsIgnoreCase(host, "no") && EqualsIgnoreCase(port, "one")) {
-    const auto answer = [](const resp::Reply& result, resp::Writer& reply) {
-      // Nobody is followed: fine, as in Redis.
-      if (result.is_error() && result.string == redis::kNoSource) {
-        reply.Ok();
-      } else {
-        PassOn(result, reply);
-      }
-    };
-    return Deferred::InTurnAtHome(ctx, [answer](engine::Core&, const auto& deferred) {
-      std::make_shared<SourceQuestion>(deferred, answer)->AskIfFollowing({"LEAVE"});
-    });
+    return Deferred::InTurnAtHome(
+        ctx, [](engine::Core& home, const auto& deferred) { home.Spawn(LeaveSource(deferred)); });
   }
   int64_t number;
   if (!ctx.ParseInt(2, &number)) return;
-  Deferred::InTurnAtHome(ctx, [host, port](engine::Core&, const auto& deferred) {
-    std::make_shared<SourceQuestion>(deferred, PassOn)->Ask({"FOLLOW", host, port});
+  Deferred::InTurnAtHome(ctx, [host, port](engine::Core& home, const auto& deferred) {
+    home.Spawn(FollowSource(deferred, host, port));
   });
 }
 
@@ -212,6 +186,21 @@ bool IsAtFirstCore(SessionContext& ctx) {
   return false;
 }
 
+// Answers the PSYNC of a Redis that hands over, which becomes a replica.
+engine::Task<> TakeOverFromSource(std::shared_ptr<Deferred> deferred,
+                                  std::vector<std::string> handover) {
+  const resp::Reply result = co_await AskFirstPartition(deferred->home(), std::move(handover));
+  if (result.is_error()) co_return deferred->FinishError(result.string);
+  redis::ReplicaFeeds& feeds = *ServicesOf(deferred->home()).replica_feeds;
+  // After an error the Redis goes on as it was, and is followed again.
+  if (const std::string_view why = feeds.WhyNot(); !why.empty())
+    co_return deferred->FinishError(why);
+  engine::Client* const client = deferred->client();
+  deferred->Finish([&](resp::Writer& reply) {
+    reply.Simple(client == nullptr ? "FULLRESYNC" : feeds.Start(client));
+  });
+}
+
 // PSYNC history offset [FAILOVER]
 void Psync(SessionContext& ctx) {
   if (ctx.client.is_fed() || !IsAtFirstCore(ctx)) return;
@@ -229,17 +218,10 @@ void Psync(SessionContext& ctx) {
     }
     return ctx.reply.Simple(answer.empty() ? feeds.Start(&ctx.client) : answer);
   }
-  const auto answer = [core = &ctx.core, id = ctx.client.id, &feeds](const resp::Reply& result,
-                                                                     resp::Writer& reply) {
-    if (result.is_error()) return reply.Error(result.string);
-    // After an error the Redis goes on as it was, and is followed again.
-    if (const std::string_view why = feeds.WhyNot(); !why.empty()) return reply.Error(why);
-    engine::Client* client = core->FindClient(id);
-    reply.Simple(client == nullptr ? "FULLRESYNC" : feeds.Start(client));
-  };
-  std::make_shared<SourceQuestion>(Deferred::Make(ctx), answer)
-      ->Ask({"HANDOVER", std::string(ctx.args[1]), std::string(ctx.args[2]),
-             ctx.client.local_address + " " + ctx.core.config().client_announce});
+  ctx.core.Spawn(TakeOverFromSource(
+      Deferred::Make(ctx),
+      {"CLUSTER", "source", "HANDOVER", std::string(ctx.args[1]), std::string(ctx.args[2]),
+       ctx.client.local_address + " " + ctx.core.config().client_announce}));
 }
 
 // As PSYNC, for tools that only want the data: nothing stands in front of the snapshot.

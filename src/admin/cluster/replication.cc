@@ -52,9 +52,8 @@ struct RedisCopies {
   redis::ReplicaFeeds::Marks marks;
 };
 
-// Counts them at core 0, which feeds them, and calls `done` at `home`. The caller leaves `copies`
-// alone until then. `done` is moved from core to core, so that it also ends at `home`.
-void CountRedisCopies(Core& home, RedisCopies* copies, absl::AnyInvocable<void(int64_t)> done) {
+// Counts them at core 0, which feeds them. The caller leaves `copies` alone meanwhile.
+engine::Task<int64_t> CountRedisCopies(Core& home, std::shared_ptr<RedisCopies> copies) {
   const auto has_ends = [copies](Core& core) {
     return std::ranges::all_of(core.partitions(), [copies](const auto& partition) {
       const auto end = copies->ends.find(partition->id());
@@ -62,16 +61,16 @@ void CountRedisCopies(Core& home, RedisCopies* copies, absl::AnyInvocable<void(i
     });
   };
   Core& first = home.engine().core(0);
-  // A core's answer reaches core 0 after the entries that it has passed on for the replicas.
-  auto count = [&home, &first, copies,
-                done = std::move(done)](const std::vector<bool>& has) mutable {
-    const bool is_behind = std::ranges::count(has, false) > 0;
-    const int64_t holding =
-        is_behind ? 0 : ServicesOf(first).replica_feeds->CountHolding(&copies->marks);
-    first.Post(home.number(), [done = std::move(done), holding]() mutable { done(holding); });
-  };
-  home.Post(0, [&first, has_ends, count = std::move(count)]() mutable {
-    first.engine().Gather<bool>(first, has_ends, std::move(count));
+  return engine::Await<int64_t>(home, [&](auto give) {
+    // A core's answer reaches core 0 after the entries that it has passed on for the replicas.
+    const auto count = [&home, &first, copies, give](const std::vector<bool>& has) {
+      const bool is_behind = std::ranges::contains(has, false);
+      const int64_t holding =
+          is_behind ? 0 : ServicesOf(first).replica_feeds->CountHolding(&copies->marks);
+      first.Post(home.number(), [give, holding] { give(holding); });
+    };
+    home.Post(0,
+              [&first, has_ends, count] { first.engine().Gather<bool>(first, has_ends, count); });
   });
 }
 
@@ -84,9 +83,7 @@ int64_t CopiesOfCommit(Core& core, uint32_t partition) {
 }
 
 // Asks the leaders of all partitions at once, in rounds, until each of them knows of enough copies
-// or time is up; `done` gets the smallest number that one of them knew of. With `of_redis`,
-// replicas that are a Redis make up for nodes that are lacking. Ends early, and without calling
-// `done`, when the client is gone.
+// or time is up. With `of_redis`, replicas that are a Redis make up for nodes that are lacking.
 //
 // Each leader counts the copies of the entry at which its log ended when it was first asked. That
 // entry may be another client's, and not committed yet. So however short the timeout is, the last
@@ -95,18 +92,14 @@ int64_t CopiesOfCommit(Core& core, uint32_t partition) {
 // A question takes memory at both ends. So after a round that has left partitions without enough
 // copies, only one of them is asked, until it has them. And while the node has very many questions,
 // a round takes turns on one asker, and waits for nothing but commits.
-class CopiesQuestion final : public engine::ClientWait,
-                             public std::enable_shared_from_this<CopiesQuestion> {
+class CopiesQuestion final : public engine::ClientWait {
  public:
-  using Done = std::function<void(int64_t copies)>;
-
   CopiesQuestion(std::shared_ptr<Deferred> deferred, int64_t wanted, bool of_redis,
-                 int64_t timeout_ms, Done done)
+                 int64_t timeout_ms)
       : deferred_(std::move(deferred)),
         wanted_(wanted),
         of_redis_(of_redis),
-        deadline_ms_(timeout_ms == 0 ? 0 : NowMs() + timeout_ms),
-        done_(std::move(done)) {
+        deadline_ms_(timeout_ms == 0 ? 0 : NowMs() + timeout_ms) {
     slot = deferred_->slot();
     is_brief = true;
     ++under_way_;
@@ -117,42 +110,26 @@ class CopiesQuestion final : public engine::ClientWait,
     if (client != nullptr && client->wait() == this) client->LeaveWait();
   }
 
-  // Begins a round with the partitions that lack copies. `anew`: with all that may have more.
-  void Ask(bool anew = false) {
-    const engine::SlotMap& map = Home().engine().map();
-    if (counts_.empty() || map_epoch_ != map.epoch()) {
-      map_epoch_ = map.epoch();
-      counts_.clear();
-      lacking_ = kNoPartition;
-      redis_ = {};
-      for (const uint32_t id : map.partition_ids()) counts_[id];
-    }
-    is_last_round_ = IsOver();
-    has_failed_ = false;
-    const int64_t wanted = WantedOfNodes();
-    // Asks in slices of time, so as to notice when the client is gone.
-    int64_t slice_ms = kSliceMs;
-    if (deadline_ms_ != 0 && !is_last_round_) {
-      slice_ms = std::clamp<int64_t>(deadline_ms_ - NowMs(), 1, kSliceMs);
-    }
-    const bool asks_one = !is_last_round_ && !anew && counts_.contains(lacking_) &&
-                          counts_.at(lacking_).copies < wanted;
-    is_partial_round_ = asks_one && counts_.size() > 1;
-    takes_turns_ = !asks_one && under_way_ * counts_.size() > kMostAskers && counts_.size() > 1;
-    askers_.emplace(&Home());
-    missing_ = 1;  // the round doesn't end before all are asked
-    for (const auto& [partition, count] : counts_) {
-      if (asks_one && partition != lacking_) continue;
-      const int64_t of_commit = CopiesOfCommit(Home(), partition);
-      if (!anew && count.Has(std::max(wanted, of_commit))) continue;
-      if (takes_turns_ && Home().engine().LeaderOf(partition) == raft::kNoNode) {
-        has_failed_ = true;  // each of these would take its time
-        continue;
+  // The smallest number that a leader knew of. Nullopt: the client is gone, or has its reply.
+  engine::Task<std::optional<int64_t>> CountCopies() {
+    for (bool anew = false;; anew = true) {
+      do {
+        co_await AskRound(std::exchange(anew, false));
+        if (!GoesOn()) co_return std::nullopt;
+      } while (NeedsAnotherRound());
+      if (!of_redis_ || least_ >= wanted_ || redis_->ends.size() < counts_.size()) co_return least_;
+      // After a slice of time the leaders are asked anew, since nodes may have come back.
+      const int64_t since_ms = NowMs();
+      while (true) {
+        const int64_t copies = least_ + co_await CountRedisCopies(Home(), redis_);
+        if (!GoesOn()) co_return std::nullopt;
+        if (copies >= wanted_ || IsOver()) co_return copies;
+        const int64_t waited_ms = NowMs() - since_ms;
+        if (waited_ms >= kSliceMs) break;
+        co_await engine::Sleep(Home(),
+                               std::min(1 + static_cast<uint64_t>(waited_ms) / 4, kPauseMs));
       }
-      const bool waits_for_more = !is_last_round_ && !takes_turns_;
-      AskLeader(partition, waits_for_more ? std::max(wanted, of_commit) : of_commit, slice_ms);
     }
-    NoteAnswer();
   }
 
   // At a shutdown it gets one more slice, in which copies that are on their way arrive.
@@ -199,48 +176,76 @@ class CopiesQuestion final : public engine::ClientWait,
 
   bool GoesOn() const { return !has_ended_ && deferred_->client() != nullptr; }
 
-  void AskLeader(uint32_t partition, int64_t copies, int64_t slice_ms) {
+  // Asks the partitions that lack copies. `anew`: all that may have more.
+  engine::Task<> AskRound(bool anew) {
+    const engine::SlotMap& map = Home().engine().map();
+    if (counts_.empty() || map_epoch_ != map.epoch()) {
+      map_epoch_ = map.epoch();
+      counts_.clear();
+      lacking_ = kNoPartition;
+      *redis_ = {};
+      for (const uint32_t id : map.partition_ids()) counts_[id];
+    }
+    is_last_round_ = IsOver();
+    has_failed_ = false;
+    const int64_t wanted = WantedOfNodes();
+    // Asks in slices of time, so as to notice when the client is gone.
+    int64_t slice_ms = kSliceMs;
+    if (deadline_ms_ != 0 && !is_last_round_) {
+      slice_ms = std::clamp<int64_t>(deadline_ms_ - NowMs(), 1, kSliceMs);
+    }
+    const bool asks_one = !is_last_round_ && !anew && counts_.contains(lacking_) &&
+                          counts_.at(lacking_).copies < wanted;
+    is_partial_round_ = asks_one && counts_.size() > 1;
+    // Then it has one asker for all partitions.
+    const bool takes_turns =
+        !asks_one && under_way_ * counts_.size() > kMostAskers && counts_.size() > 1;
+    engine::PartitionAskers askers(&Home());
+    std::vector<engine::Task<>> questions;
+    for (const auto& [partition, count] : counts_) {
+      if (asks_one && partition != lacking_) continue;
+      const int64_t of_commit = CopiesOfCommit(Home(), partition);
+      if (!anew && count.Has(std::max(wanted, of_commit))) continue;
+      if (takes_turns && Home().engine().LeaderOf(partition) == raft::kNoNode) {
+        has_failed_ = true;  // each of these would take its time
+        continue;
+      }
+      const bool waits_for_more = !is_last_round_ && !takes_turns;
+      const int64_t copies = waits_for_more ? std::max(wanted, of_commit) : of_commit;
+      engine::InternalClient& asker = askers.Of(takes_turns ? counts_.begin()->first : partition);
+      questions.push_back(AskLeader(asker, partition, copies, slice_ms));
+    }
+    const bool has_asked = !questions.empty();
+    co_await engine::All(std::move(questions));
+    // Each round takes a turn at least, and a moment more when a partition has no leader.
+    if (has_failed_ || !has_asked) co_await engine::Sleep(Home(), has_failed_ ? kPauseMs : 0);
+  }
+
+  engine::Task<> AskLeader(engine::InternalClient& asker, uint32_t partition, int64_t copies,
+                           int64_t slice_ms) {
     Count& count = counts_.at(partition);
     const engine::PartitionStanding& standing = *Home().engine().map().Get(partition).standing;
     const std::pair<raft::NodeId, uint64_t> leadership(standing.leader(), standing.term());
     // The next leader's log may be shorter, and stay so.
     if (std::exchange(count.leadership, leadership) != leadership && count.index != 0) {
       count.index = 0;
-      redis_ = {};
+      *redis_ = {};
     }
     std::vector<std::string> words = {"cluster", "wait", std::to_string(partition),
                                       std::to_string(copies), std::to_string(slice_ms)};
     if (count.index > 0) words.push_back(std::to_string(count.index));
-    ++missing_;
-    askers_->Of(takes_turns_ ? counts_.begin()->first : partition)
-        .Call(std::move(words), [self = shared_from_this(), partition](const resp::Reply& reply) {
-          self->Take(partition, reply);
-        });
-  }
-
-  void Take(uint32_t partition, const resp::Reply& reply) {
+    const resp::Reply reply = co_await asker.Ask(std::move(words));
     if (reply.elements.size() == 2) {
-      Count& count = counts_.at(partition);
       count.copies = std::max(count.copies, reply.elements[0].integer);
       count.index = static_cast<uint64_t>(reply.elements[1].integer);
     } else {
       has_failed_ = true;
     }
-    NoteAnswer();
   }
 
-  void NoteAnswer() {
-    CHECK(missing_ > 0);
-    if (--missing_ > 0) return;
-    // Later, since the client that has brought the reply may go away with this object; a moment
-    // later when a partition has no leader.
-    Home().RunAfter(has_failed_ ? kPauseMs : 0, [self = shared_from_this()] { self->EndRound(); });
-  }
-
-  void EndRound() {
-    askers_.reset();
-    if (!GoesOn()) return;
-    if (map_epoch_ != Home().engine().map().epoch()) return Ask();
+  // Sums up the last round.
+  bool NeedsAnotherRound() {
+    if (map_epoch_ != Home().engine().map().epoch()) return true;
     const bool is_over = IsOver();
     const int64_t wanted = WantedOfNodes();
     bool lacks_wanted = false;
@@ -251,72 +256,53 @@ class CopiesQuestion final : public engine::ClientWait,
       lacks_commit |= !count.Has(CopiesOfCommit(Home(), partition));
       least_ = std::min(least_, count.copies);
       if (!is_partial_round_ && count.copies < wanted) lacking_ = partition;
-      if (count.index != 0) redis_.ends.emplace(partition, count.index);
+      if (count.index != 0) redis_->ends.emplace(partition, count.index);
     }
-    if (lacks_wanted && !is_over) return Ask();
+    if (lacks_wanted && !is_over) return true;
     // A partition without a leader would take its time once more.
     const bool may_be_more = lacks_commit || (is_partial_round_ && lacks_wanted);
-    if (may_be_more && is_over && !is_last_round_ && !has_failed_) return Ask();
-    if (!of_redis_ || least_ >= wanted_ || redis_.ends.size() < counts_.size()) {
-      return Finish(least_);
-    }
-    AddRedisCopies(NowMs());
-  }
-
-  void AddRedisCopies(int64_t since_ms) {
-    CountRedisCopies(Home(), &redis_, [self = shared_from_this(), since_ms](int64_t holding) {
-      if (!self->GoesOn()) return;
-      const int64_t copies = self->least_ + holding;
-      if (copies >= self->wanted_ || self->IsOver()) return self->Finish(copies);
-      const int64_t waited_ms = self->NowMs() - since_ms;
-      if (waited_ms >= kSliceMs) return self->Ask(/*anew=*/true);  // nodes may have come back
-      const uint64_t pause_ms = std::min(1 + static_cast<uint64_t>(waited_ms) / 4, kPauseMs);
-      self->Home().RunAfter(pause_ms, [self, since_ms] { self->AddRedisCopies(since_ms); });
-    });
-  }
-
-  void Finish(int64_t copies) {
-    has_ended_ = true;
-    done_(copies);
+    return may_be_more && is_over && !is_last_round_ && !has_failed_;
   }
 
   const std::shared_ptr<Deferred> deferred_;
   const int64_t wanted_;
   const bool of_redis_;
   int64_t deadline_ms_;
-  const Done done_;
-  std::optional<engine::PartitionAskers> askers_;  // of the present round
   uint32_t map_epoch_ = 0;
   std::map<uint32_t, Count> counts_;  // by partition of that map
-  size_t missing_ = 0;                // answers of the present round
-  bool has_failed_ = false;           // one of its answers was an error
+  bool has_failed_ = false;           // an answer of the present round was an error
   bool is_last_round_ = false;        // it began when the time was up
-  bool takes_turns_ = false;          // it has one asker for all partitions
   bool is_partial_round_ = false;     // it asks only `lacking_`
   uint32_t lacking_ = kNoPartition;   // the partition for which the question waits
   int64_t least_ = 0;                 // of counts_, as of the last round
-  RedisCopies redis_;
+  // Other cores use it, perhaps when this one has ended.
+  const std::shared_ptr<RedisCopies> redis_ = std::make_shared<RedisCopies>();
   bool has_ended_ = false;
 };
+
+using CopiesAnswer = std::function<void(int64_t copies, resp::Writer& reply)>;
+
+// `ctx` is used only before the first wait.
+engine::Task<> AnswerWithCopies(SessionContext& ctx, int64_t wanted, bool of_redis,
+                                int64_t timeout_ms, CopiesAnswer answer) {
+  const std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
+  CopiesQuestion question(deferred, wanted, of_redis, timeout_ms);
+  if (!ctx.in_transaction) ctx.client.EnterWait(&question);
+  const std::optional<int64_t> copies = co_await question.CountCopies();
+  if (copies.has_value()) deferred->Finish([&](resp::Writer& reply) { answer(*copies, reply); });
+}
 
 // Finds how many replicas have the client's writes: 0 at once for a node that is alone and has no
 // replica to wait for. `of_redis`: see CopiesQuestion.
 void AskForCopies(SessionContext& ctx, int64_t wanted, bool of_redis, int64_t timeout_ms,
-                  std::function<void(int64_t copies, resp::Writer& reply)> answer) {
+                  CopiesAnswer answer) {
   if (!ctx.core.engine().in_cluster() && !of_redis) {
     answer(0, ctx.reply);
     return;
   }
   // Inside MULTI it waits only for commits, and tells how many copies there are then.
   if (ctx.in_transaction) wanted = 0;
-  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  const auto question = std::make_shared<CopiesQuestion>(
-      deferred, wanted, of_redis, timeout_ms,
-      [deferred, answer = std::move(answer)](int64_t copies) {
-        deferred->Finish([&answer, copies](resp::Writer& reply) { answer(copies, reply); });
-      });
-  if (!ctx.in_transaction) ctx.client.EnterWait(question.get());
-  question->Ask();
+  ctx.core.Spawn(AnswerWithCopies(ctx, wanted, of_redis, timeout_ms, std::move(answer)));
 }
 
 // WAIT numreplicas timeout. Its reply comes behind those of all writes before it.

@@ -6,6 +6,7 @@
 #include "backup/backups.h"
 #include "backup/log_archive.h"
 #include "base/log.h"
+#include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/repair/repairer.h"
 #include "engine/split/repartitions.h"
@@ -376,7 +377,7 @@ constexpr InfoRow kRaft[] = {
     {"cluster_version",
      [](const InfoContext& info) -> InfoValue {
        const cluster::Cluster* cluster = info.services.cluster;
-       return uint64_t{cluster == nullptr ? kProtocolMax : cluster->view(info.core).version};
+       return uint64_t{cluster == nullptr ? kProtocolMax : cluster->view(info.core).version()};
      }},
     {"partitions_placed",
      [](const InfoContext& info) -> InfoValue {

@@ -201,7 +201,7 @@ Status DecodeVersion(std::string_view value, uint16_t* version) {
   std::array<std::string_view, 2> words;
   uint64_t number;
   if (!Split(value, &words) || words[0] != kFormat || !ParseUint64(words[1], &number) ||
-      number < kFirstVersion || number > UINT16_MAX) {
+      number == 0 || number > UINT16_MAX) {
     return Damaged("version");
   }
   *version = static_cast<uint16_t>(number);
@@ -230,7 +230,6 @@ size_t View::members() const {
 }
 
 bool View::HasAllData(raft::NodeId id, const engine::SlotMap& map) const {
-  if (version < kVersionWithReady) return true;
   for (const engine::SlotMap::Row& row : map.groups()) {
     const auto it = partitions.find(row.id);
     if (it == partitions.end()) return false;
@@ -269,7 +268,7 @@ Status ViewBuilder::Put(std::string_view key, std::string_view value) {
   if (uint64_t id; key.starts_with(kFormerPrefix) && ParseId(key.substr(kFormerPrefix.size()), &id))
     view_.former_clusters.push_back(id);
   if (key == kRehearsalKey) view_.is_rehearsal = value == "1";
-  if (key == kVersionKey) return DecodeVersion(value, &view_.version);
+  if (key == kVersionKey) return DecodeVersion(value, &view_.stored_version);
   TakeRole(key, value, &view_.plans.roles);
   return Status::Ok();  // of a later version
 }

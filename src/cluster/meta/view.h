@@ -5,13 +5,13 @@
 // first of which is the format's version:
 //
 //   node/<id>         1 <state> <cluster address> <client address or ->
-//                     2 <state> <cluster address> <client address> <tls port>   from
-//                     kVersionWithTlsPort on, when clients have a port of their own for TLS
+//                     2 <state> <cluster address> <client address> <tls port>
+//                     when clients have a port of their own for TLS
 //                     3 <state> <cluster address> <client address> <tls port or 0> <etcd url>
-//                     from kVersionWithEtcd on, with an etcd-port
+//                     with an etcd-port
 //   partition/<n>     1 <epoch> <voters> <learners>      ids separated by commas, - for none
-//                     2 <epoch> <voters> <learners> <ready>      from kVersionWithReady on
-//                     3 <epoch> <voters> <learners> <ready> <term>      from kVersionWithTerm on
+//                     2 <epoch> <voters> <learners> <ready>
+//                     3 <epoch> <voters> <learners> <ready> <term>
 //   version           1 <number>                         what all members can read
 //   former/<id>       1                                  a cluster that this one was recovered from
 //   rehearsal         1, or 0 after a real recovery      the former clusters go on serving
@@ -22,6 +22,7 @@
 // the partition's leader like every other command, and are replicated as its effects.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -30,6 +31,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/protocol.h"
 #include "cluster/meta/meta_table.h"
 #include "cluster/placement/plans.h"
 #include "data/keyspace.h"
@@ -80,19 +82,8 @@ std::string FormatIds(const std::vector<raft::NodeId>& ids);
 [[nodiscard]] bool ParseId(std::string_view text, raft::NodeId* id);
 [[nodiscard]] bool ParseIds(std::string_view text, std::vector<raft::NodeId>* ids);
 
-// The key of the cluster's version (base/protocol.h); without a record it is kFirstVersion.
+// The key of the cluster's version (base/protocol.h).
 inline constexpr std::string_view kVersionKey = "version";
-inline constexpr uint16_t kFirstVersion = 3;
-// From this version on partitions' records say which learners are ready.
-inline constexpr uint16_t kVersionWithReady = 4;
-// And nodes' records may have a port for TLS.
-inline constexpr uint16_t kVersionWithTlsPort = 4;
-// And a URL for clients of etcd.
-inline constexpr uint16_t kVersionWithEtcd = 5;
-// From this version on partitions' records may have a term.
-inline constexpr uint16_t kVersionWithTerm = 6;
-// From this version on all nodes go by the record of the Sentinel clients' master.
-inline constexpr uint16_t kVersionWithSentinelSeat = 7;
 
 std::string NodeKey(raft::NodeId id);
 std::string FormerKey(uint64_t cluster_id);
@@ -113,19 +104,20 @@ Status DecodeVersion(std::string_view value, uint16_t* version);
 struct View {
   std::map<raft::NodeId, NodeRecord> nodes;
   std::map<uint32_t, PartitionRecord> partitions;
-  uint16_t version = kFirstVersion;
+  uint16_t stored_version = 0;  // 0: there is no record
   Plans plans;
   std::vector<uint64_t> former_clusters = {};
   bool is_rehearsal = false;  // no node of another cluster is told that it was removed
 
+  // What all members that can link read. Older ones are refused, so this needs no record.
+  uint16_t version() const { return std::max(stored_version, kProtocolMin); }
   // nullptr when the node was never part of the cluster.
   const NodeRecord* Find(raft::NodeId id) const;
   // As its leader reported it last; an empty one before that.
   const PartitionRecord& RecordOf(uint32_t partition) const;
   // How many nodes have arrived (NodeState::kMember).
   size_t members() const;
-  // Whether a new node has the data of all groups, so that it may begin to vote. Before
-  // kVersionWithReady nobody knows, and each group decides by itself.
+  // Whether a new node has the data of all groups, so that it may begin to vote.
   bool HasAllData(raft::NodeId id, const engine::SlotMap& map) const;
 };
 

@@ -4,7 +4,6 @@
 #include <set>
 
 #include "base/check.h"
-#include "base/protocol.h"
 #include "cluster/placement/bundles.h"
 #include "cluster/standby/roles.h"
 
@@ -253,7 +252,6 @@ void ForgetReports(const View& view, PlaceRecords* records) {
 }  // namespace
 
 size_t FactorOf(const View& view, int64_t option) {
-  if (view.version < kProtocolWithPlans) return SIZE_MAX;
   return option > 0 ? static_cast<size_t>(option) : view.plans.is_new ? kDefaultFactor : SIZE_MAX;
 }
 

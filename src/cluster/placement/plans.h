@@ -18,12 +18,12 @@
 //   place/pair/<n, n>   time of day  a node that sees the two partitions used together; expires
 //   place/sentinel      SentinelSeat see cluster/sentinel_seat.h
 //
-// A value is format(1), then the fields (base/fields.h). CLUSTER SETPLACE writes the records, from
-// kProtocolWithPlans on. A name with kIfPrefix is a condition: nothing is written unless that
+// A value is format(1), then the fields (base/fields.h). CLUSTER SETPLACE writes the records.
+// A name with kIfPrefix is a condition: nothing is written unless that
 // record has the given value, so no writer undoes a CLUSTER MOVE that it hasn't seen. Children get
 // their parent's plan, and the pin of a move, in the entry that makes them partitions.
 //
-// A plan with standbys has format(2), and these after its fields (kProtocolWithStandbys).
+// A plan with standbys has format(2), and these after its fields.
 #pragma once
 
 #include <cstdint>

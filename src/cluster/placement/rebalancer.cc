@@ -159,7 +159,7 @@ void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
   side->disk_hangs = disk_hangs;
   // A standby may have more partitions than any voter, and must not cost them their keys.
   if (!side->view->plans.IsStandby(node_)) eviction_.Tick(*side->core, *side->view);
-  if (side->view->version < kProtocolWithPlans || side->self->pending() > 0) return;
+  if (side->self->pending() > 0) return;
   const int64_t now_ms = core.clock().MonotonicMs();
   if (now_ms - side->period_ms >= core.config().rebalance_period_ms) {
     Measure(side, now_ms);
@@ -187,12 +187,10 @@ void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
 
 // ---- Reports
 
-// Pairs and rates move leaders, and release 0.4.0 then loses large databases in memory.
 bool Rebalancer::ReportsUsage(const Side& side) const {
   const NodeRecord* const own = side.view->Find(node_);
   return own != nullptr && own->present() && !side.disk_hangs && side.core->config().rebalance &&
-         side.view->version >= kProtocolWithUsage && engine_->map().is_divided() &&
-         (engine_->DatabasesInMemory() == 0 || side.view->version >= kProtocolWithParcels);
+         engine_->map().is_divided();
 }
 
 void Rebalancer::Measure(Side* side, int64_t now_ms) {
@@ -379,8 +377,7 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
   }
   // Parents would count as copies that the node lacks. The others stay while a request needs them.
   std::erase_if(wanted.partitions, [&](uint32_t id) {
-    const bool is_unused = view.version >= kProtocolWithUsage && !view.plans.needed.contains(id);
-    return engine_->map().IsSealed(id) || is_unused;
+    return engine_->map().IsSealed(id) || !view.plans.needed.contains(id);
   });
   const size_t before = wanted.partitions.size();
   engine::AddPartitions(partitions, &wanted.partitions);

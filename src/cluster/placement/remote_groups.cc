@@ -66,7 +66,7 @@ void RemoteGroups::Tick(const View& view) {
     partition->NoteRemoved(is_out ? record.epoch : 0);
     core_->HearLeader(partition.get(), leader.node);
   }
-  if (core_->number() == 0 && view.version >= kProtocolWithPlans) AskForCommitStatuses(view);
+  if (core_->number() == 0) AskForCommitStatuses(view);
 }
 
 void RemoteGroups::ForgetGone() {

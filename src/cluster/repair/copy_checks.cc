@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/fields.h"
 #include "base/log.h"
-#include "base/protocol.h"
 #include "base/rng.h"
 #include "cluster/cluster.h"
 
@@ -182,7 +181,7 @@ void CopyChecks::KeepSchedule() {
   all_since_s_ = since_s;
   // The meta group's leader begins the scheduled checks, one at a time.
   if (cluster_ == nullptr || !core_->engine().meta().ready()) return;
-  if (!rounds_.empty() || !core_->AllRead(kProtocolWithChecks) || core_->draining()) return;
+  if (!rounds_.empty() || core_->draining()) return;
   CHECK_MSG(!known_.empty(), "the slot map lacks the meta group");
   auto next = known_.upper_bound(last_scheduled_);
   if (next == known_.end()) next = known_.begin();

@@ -51,7 +51,7 @@ class CopyChecks {
   CopyChecks(engine::Core* first, const Cluster* cluster);
   ~CopyChecks();
 
-  // `done` runs later. REQUIRES: all nodes read kProtocolWithChecks.
+  // `done` runs later.
   void Check(uint32_t partition, bool is_slow, absl::AnyInvocable<void(CheckedCopies)> done);
   void OnItem(raft::NodeId from, std::string_view bytes);
   void Tick();

@@ -142,9 +142,7 @@ void Reshaper::Write(Shape next) {
 std::string_view Reshaper::WhyRefuse(size_t waiting) const {
   if (stopped_) return "TRYAGAIN this node ends; nothing has changed";
   if (waiting >= kMostJobs) return "TRYAGAIN too many splits, merges or moves wait at this node";
-  if (core_->AllRead(kProtocolWithShapes)) return {};
-  const std::string_view why = core_->WhyNoNewRecords();
-  return why.empty() ? engine::kOldNodes : why;
+  return {};
 }
 
 void Reshaper::Add(Job job) {
@@ -376,7 +374,7 @@ void Reshaper::Decide(NodeFigures figures) {
   if (wish->kind == kTell) return LogWarning("partition {}: {}", wish->number, wish->why);
   // One at a time, and none that would have to wait for a node.
   if (!core_->config().rebalance || !shape_.changes.empty() || !jobs_.empty() ||
-      FindAbsent() != raft::kNoNode || !core_->AllRead(kProtocolWithShapes) ||
+      FindAbsent() != raft::kNoNode ||
       core_->FindPartition(engine_->map().first().id)->keyspace().has_source()) {
     return;
   }

@@ -32,7 +32,6 @@ struct ValueType {
 
   ObjectType type;        // IsJournal; stored on disk
   std::string_view name;  // for TYPE and in Redis's files: nine characters
-  uint16_t protocol;      // the first version that can store it (base/protocol.h)
 
   // A journal without a base.
   std::unique_ptr<Journal> (*make)();

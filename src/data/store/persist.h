@@ -77,7 +77,6 @@ struct PersistJob {
   // records, so they count for kMaxTableBytes instead of `batch_bytes`.
   size_t table_bytes = 0;
   // Strings of several times this size are stored in pieces of it (value_pieces.h); 0: none are.
-  // Older releases can't read that.
   size_t piece_bytes = 0;
 };
 

@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/protocol.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/txn/workspace.h"
@@ -23,9 +22,8 @@ Caller CallerOf(const Client& client) {
   Caller caller;
   caller.protocol = client.protocol;
   caller.no_touch = client.no_touch;
-  caller.no_evict = client.no_evict && client.core->AllRead(kProtocolWithNoEvict);
-  if (client.library != LibraryKind::kOther && client.core->MayHeedLibraries())
-    caller.library = client.library;
+  caller.no_evict = client.no_evict;
+  caller.library = client.library;
   caller.unconfirmed =
       client.core->config().reads == Reads::kLocal || client.core->MayAnswerReadsEarly();
   if (client.tracking != nullptr) {
@@ -46,8 +44,7 @@ Caller CallerOf(const Client& client) {
 }
 
 std::string_view UserOfOnce(const Client& client) {
-  const bool counts = client.core->AllRead(kProtocolWithUserInOnce);
-  return client.user == nullptr || !counts ? std::string_view() : client.user->name();
+  return client.user == nullptr ? std::string_view() : client.user->name();
 }
 
 void NoteRunHere(Client* client, uint32_t partition, bool writes) {
@@ -66,9 +63,8 @@ Operation::Description Describe(const Client& client, uint32_t partition, PeerRe
   description.reads_unconfirmed = caller.unconfirmed;
   // An InternalClient may bypass the dispatcher. A caching client's invalidations depend on when
   // its requests are dispatched.
-  description.is_pipelined = client.fd >= 0 && client.tracking == nullptr &&
-                             client.core->engine().in_cluster() &&
-                             client.core->AllRead(kProtocolWithSharedTxns);
+  description.is_pipelined =
+      client.fd >= 0 && client.tracking == nullptr && client.core->engine().in_cluster();
   return description;
 }
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/fields.h"
-#include "base/protocol.h"
 #include "engine/engine.h"
 #include "resp/reply_parser.h"
 
@@ -28,8 +27,7 @@ void ChangePolls::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
 }
 
 void ChangePolls::Tick(int64_t now_ms) {
-  const bool is_wanted =
-      core_->engine().counters().tracking_clients.load() > 0 && core_->AllRead(kProtocolWithPlans);
+  const bool is_wanted = core_->engine().counters().tracking_clients.load() > 0;
   if (!is_wanted && polls_.empty()) return;
   for (auto it = polls_.begin(); it != polls_.end();) {
     const bool is_over = !it->second.is_asked && core_->engine().map().IsSealed(it->first);

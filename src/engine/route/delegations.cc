@@ -56,7 +56,6 @@ void Delegations::Name(const Series& series, size_t at) {
 
 bool Delegations::SendAway(const Series& series, uint64_t client) {
   const int64_t now_ms = home_.NowMs();
-  const uint16_t protocol = home_.ProtocolOf(series.link);
   std::string bytes;
   for (size_t i = 0; i < series.members.size(); ++i) {
     const Member& member = series.members[i];
@@ -71,7 +70,7 @@ bool Delegations::SendAway(const Series& series, uint64_t client) {
       request.term = home_.TermOf(series.partition);
     }
     request.losses = home_.router().LossesAt(series.node);
-    request.FitTo(protocol, now_ms, [this] { return home_.WallMs(); });
+    request.SetOnceLimit(now_ms, [this] { return home_.WallMs(); });
     AppendToSeries(&bytes, request);
     request.partition = own;
     if (member.is_named()) Verdicts::Encoded(member.routed);

@@ -52,7 +52,6 @@ class Delegations {
   void SendTo(raft::NodeId node, Member member, int64_t patience_ms, bool keeps_order);
 
   // Asks the receiver of the client's series, if there is one, to drop what hasn't run yet.
-  // Releases up to 0.4.0 run it all the same.
   void Cancel(uint64_t client);
 
   // Whether a reply with this id is for OnReply. The router's ids stay below.

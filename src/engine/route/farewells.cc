@@ -1,6 +1,5 @@
 #include "engine/route/farewells.h"
 
-#include "base/protocol.h"
 #include "engine/route/forwarding.h"
 
 namespace holdfast::engine {
@@ -11,10 +10,6 @@ bool Farewells::TakeLeave(std::span<const uint64_t> links) {
   const int64_t waited_ms = now_ms - *began_ms_;
   bool all_quiet = true;
   for (const uint64_t link : links) {
-    if (home_.ProtocolOf(link) < kProtocolWithNotices) {
-      all_quiet &= waited_ms >= kOlderPeerMs;
-      continue;
-    }
     const auto [told, is_new] = told_.try_emplace(link, false);
     if (is_new) {
       home_.Tell(link, transport::ItemKind::kNotice, EncodePeerNotice({PeerNotice::Type::kEnding}));

@@ -25,8 +25,6 @@ class Farewells {
  public:
   // For how long peers are waited for at most.
   static constexpr int64_t kLongestMs = 1000;
-  // The time that a peer without notices gets to learn of new leaders, and to receive its replies.
-  static constexpr int64_t kOlderPeerMs = 300;
 
   explicit Farewells(Forwarding* home) : home_(*home) {}
 

@@ -145,8 +145,7 @@ void Forwarding::TurnEnd() {
   farewells_.TurnEnd();
   if (!untold_.empty()) {
     for (Untold& one : std::exchange(untold_, {})) {
-      const bool is_up = links_->ProtocolOf(one.link) != 0;
-      if (is_up) Tell(one.link, one.kind, std::move(one.bytes), one.client);
+      if (links_->IsUp(one.link)) Tell(one.link, one.kind, std::move(one.bytes), one.client);
     }
   }
   replies_wait_ = server_.SendWaiting() || !untold_.empty();
@@ -417,7 +416,7 @@ void Forwarding::SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched
 bool Forwarding::LeadsAll(const std::vector<uint32_t>& partitions) const {
   const SlotMap& map = host_->map();
   const auto leads = [&map](uint32_t id) { return map.Get(id).standing->leads(); };
-  return core_->WhyNoNewRecords().empty() && std::ranges::all_of(partitions, leads);
+  return std::ranges::all_of(partitions, leads);
 }
 
 bool Forwarding::TellsChanges() const {
@@ -462,10 +461,6 @@ bool Forwarding::Send(uint64_t link, transport::ItemKind kind, std::string_view 
   return links_ != nullptr && links_->Send(link, kind, bytes, client);
 }
 
-uint16_t Forwarding::ProtocolOf(uint64_t link) const {
-  return links_ == nullptr ? 0 : links_->ProtocolOf(link);
-}
-
 bool Forwarding::PeerLives(uint64_t link) const {
   const int64_t ms = std::max(Router::kAbandonMs, 2 * core_->config().heartbeat_interval_ms);
   return links_ != nullptr && links_->PeerLives(link, ms);
@@ -476,7 +471,7 @@ uint64_t Forwarding::AuthorNode() const { return host_->author_node(); }
 NotesSource Forwarding::NotesOf(uint32_t partition) const {
   const SlotMap& map = host_->map();
   // What changes the meta group's records also acts outside its log.
-  if (partition == map.meta().id || !core_->AllRead(kProtocolWithNotes)) return NotesSource::kNone;
+  if (partition == map.meta().id || !core_->UsesNotes()) return NotesSource::kNone;
   const PartitionStanding& standing = *map.Get(partition).standing;
   // An attempt has to name its leader's term, and no lower one than earlier attempts have.
   const uint64_t term = standing.leader_term();

@@ -175,7 +175,6 @@ class Forwarding final : public RouterHost {
   uint64_t LinkTo(raft::NodeId node) const override;
   bool Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,
             uint64_t client) override;
-  uint16_t ProtocolOf(uint64_t link) const override;
   bool PeerLives(uint64_t link) const override;
   uint64_t AuthorNode() const override;
   uint64_t OwnOrigin() const override { return origin_; }

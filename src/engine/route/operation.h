@@ -263,7 +263,6 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // Whether this attempt must not run any more, since its sender may have given it up.
   bool MayBeSuperseded();
   // Keeps partitions at the node where they were gathered, if the request needs one node.
-  void KeepGathered();
   // Runs the local transaction once the connection's earlier operations have run.
   void RunBehindEarlier();
   // Fills `partitions_` and `cores_`, and `partition_ids_` if that is empty.

@@ -12,7 +12,6 @@
 #include <memory>
 #include <utility>
 
-#include "base/protocol.h"
 #include "engine/route/destination.h"
 #include "engine/route/forwarding.h"
 #include "engine/route/operation.h"
@@ -39,22 +38,16 @@ void Operation::AttemptMultiPartition() {
   }
   if (partitions_.empty()) FindPartitions();
   if (!request.IsMultiPartition() && !RunsAt(host_.node_id())) return GiveBack();
-  if (Family() == PartitionStanding::kGathered && !IsLoneSearch()) KeepGathered();
+  // Gathered partitions stay at their node only while requests ask for that.
+  if (Family() == PartitionStanding::kGathered && !IsLoneSearch() && NeedsOneNode()) {
+    host_.ColocateLeaders(partition_ids_, /*required=*/true);
+  }
   if (!home_.LeadsAll(partition_ids_) || !MayRunLocal()) return GoElsewhere();
   // Requests that the router still has for these partitions came earlier, and have to run first.
   const Router& router = home_.router();
   const auto is_busy = [&router](uint32_t id) { return router.busy(id); };
   if (!router.idle() && std::ranges::any_of(partition_ids_, is_busy)) return WaitForLeaders();
   Previous() == nullptr ? RunLocalTxns() : RunBehindEarlier();
-}
-
-// They stay there only while requests ask for that.
-void Operation::KeepGathered() {
-  // With older nodes a distributed transaction can't wait for keys of a database in memory.
-  const bool waits_in_memory =
-      blocks() && !home_.core().AllRead(kProtocolWithSharedTxns) &&
-      (partitions_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
-  if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partition_ids_, /*required=*/true);
 }
 
 void Operation::RunBehindEarlier() {
@@ -168,7 +161,7 @@ uint64_t Operation::Family() const {
 }
 
 bool Operation::NeedsOneNode() const {
-  if (needs_one_node_ || !home_.core().AllRead(kProtocolWithDistributedTxns)) return true;
+  if (needs_one_node_) return true;
   if (request.IsCommand() && request.commands[0].command->runs_in_each) {
     return request.once.has_value();
   }

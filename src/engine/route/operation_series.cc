@@ -6,7 +6,6 @@
 #include <span>
 #include <utility>
 
-#include "base/protocol.h"
 #include "engine/route/destination.h"
 #include "engine/route/forwarding.h"
 #include "engine/route/operation.h"
@@ -51,7 +50,7 @@ bool Operation::MayShare() {
     // Its lane passes it on to the children of a sealed partition.
     if (!is_attempt_ && !host_.map().Serves(request.partition)) return false;
   }
-  if (!home_.core().AllRead(kProtocolWithSharedTxns) || !MayShareTxn(request)) return false;
+  if (!MayShareTxn(request)) return false;
   if (request.MemoryBytes() > TxnQueue::kMostBytes) return false;
   return !Slots().empty() && Slots().size() <= TxnQueue::kMostKeys;
 }

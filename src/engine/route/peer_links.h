@@ -31,8 +31,7 @@ class PeerLinks {
                     uint64_t stream) = 0;
   // Takes the link down, if it is up.
   virtual void Close(uint64_t link, Status why) = 0;
-  // What the peer at the other end speaks; 0: the link is down.
-  virtual uint16_t ProtocolOf(uint64_t link) const = 0;
+  virtual bool IsUp(uint64_t link) const = 0;
   // The other end of the link. REQUIRES: the link is delivering an item.
   virtual PeerCore PeerOf(uint64_t link) const = 0;
   // Whether the link is up, and its peer has sent node heartbeats in the last `ms`.

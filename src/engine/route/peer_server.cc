@@ -169,10 +169,6 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   TakeOnceLimit(&request);
   const bool blocks = request.IsCommand() && request.commands[0].command->has(kBlocking);
   if (blocks) caller->blocked_ms = forwarding_.NowMs();
-  // An older node tells only by the time that its XREAD waits already.
-  if (request.waited_ms > 0 && links_->ProtocolOf(link) < kProtocolWithWaited) {
-    request.has_waited = !request.commands.empty() && !request.commands[0].command->may_write();
-  }
   if (request.IsMultiPartition()) {
     const uint64_t number = request.id;
     if (request.IsOutdatedIn(forwarding_.TermOf(request.partition))) {
@@ -264,8 +260,7 @@ void PeerServer::WatchSilentPeers() {
     // A request shows that the node lives, too.
     if (caller.blocked_ms == 0 || forwarding_.NowMs() - caller.blocked_ms < Router::kAbandonMs)
       continue;
-    const bool has_heartbeats = links_->ProtocolOf(link) >= kProtocolWithNodeHeartbeat;
-    if (!has_heartbeats || forwarding_.PeerLives(link)) continue;
+    if (forwarding_.PeerLives(link)) continue;
     caller.blocked_ms = 0;
     silent.emplace(caller.id, caller.operations);
   }
@@ -300,7 +295,6 @@ void PeerServer::Reply(uint64_t caller, uint64_t id, PeerReply&& reply) {
   Caller& to = by_link_.find(link->second)->second;
   if (!to.operations.empty()) to.operations.erase(id);
   reply.id = id;
-  reply.asks_ack = reply.asks_ack && links_->ProtocolOf(to.link) >= kProtocolWithNotices;
   if (reply.asks_ack) to.unacked[id] = *std::exchange(owed_at, std::nullopt);
   std::string bytes = EncodePeerReply(reply);
   if (bytes.size() > links_->max_item_bytes()) {

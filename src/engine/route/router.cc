@@ -218,8 +218,7 @@ void Router::WatchFormerLeader(Lane* lane, raft::NodeId leader) {
     lane->abandon_at_ms = 0;
   } else if (lane->abandon_at_ms == 0) {
     // A node whose heartbeats are missing has been silent for that long already.
-    const bool is_silent = host_->ProtocolOf(lane->link) >= kProtocolWithNodeHeartbeat &&
-                           !host_->PeerLives(lane->link);
+    const bool is_silent = !host_->PeerLives(lane->link);
     lane->abandon_at_ms = host_->NowMs() + (is_silent ? 0 : kAbandonMs);
     host_->WakeAt(lane->abandon_at_ms);
   }
@@ -309,16 +308,11 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   const uint64_t link = lane->sent > 0 ? lane->link : host_->LinkTo(leader);
   if (link == 0) return false;
   Routed* front = lane->held.front().get();
-  const uint16_t protocol = host_->ProtocolOf(link);
   const int64_t now_ms = host_->NowMs();
   Depart(lane, front, now_ms);
-  if (front->request.in_doubt && protocol < kProtocolWithDoubt) {
-    Refuse(TakeFront(&lane->held), kTryAgain);
-    return true;
-  }
   front->request.term = front->writes() ? host_->TermOf(front->request.partition) : 0;
   front->request.losses = LossesAt(leader);
-  front->request.FitTo(protocol, now_ms, [this] { return host_->WallMs(); });
+  front->request.SetOnceLimit(now_ms, [this] { return host_->WallMs(); });
   verdicts_.Name(front, link);
   LaneOrder* const order = front->is_named ? host_->OrderOf(*front) : nullptr;
   if (order != nullptr) NameEarlier(*order, &front->request);

@@ -87,8 +87,6 @@ class RouterHost {
   // cancellation it is. Those of other clients may overtake it.
   virtual bool Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,
                     uint64_t client) = 0;
-  // The version that both ends of the link speak (base/protocol.h).
-  virtual uint16_t ProtocolOf(uint64_t link) const = 0;
   // Whether the node at the other end still sends node heartbeats.
   virtual bool PeerLives(uint64_t link) const = 0;
   // This node as author of changes; see MarkOf.

@@ -8,8 +8,6 @@
 //     link 1   SET k old, 0 losses ───────── delayed ─────────▶ late: refused
 //     link 2        SET k new, 1 loss ──▶ runs
 //
-// Releases up to 0.4.0 count no losses. Their epochs do the same within one partition (EpochGuard).
-//
 // Any core's thread.
 #pragma once
 

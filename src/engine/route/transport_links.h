@@ -33,10 +33,7 @@ class TransportLinks final : public PeerLinks {
   void Close(uint64_t link, Status why) override {
     if (transport::PeerLink* found = transport_->FindLink(link)) found->Close(std::move(why));
   }
-  uint16_t ProtocolOf(uint64_t link) const override {
-    const transport::PeerLink* found = transport_->FindLink(link);
-    return found == nullptr ? 0 : found->protocol();
-  }
+  bool IsUp(uint64_t link) const override { return transport_->FindLink(link) != nullptr; }
   PeerCore PeerOf(uint64_t link) const override {
     const transport::PeerLink* found = transport_->FindLink(link);
     CHECK(found != nullptr);

@@ -108,10 +108,6 @@ bool Persister::MakesMostRoom(const Slot& slot) const {
   return jobs_under_way_ == 0 && std::ranges::none_of(slots_, has_more);
 }
 
-size_t Persister::piece_bytes() const {
-  return core_->WhyNoNewRecords().empty() ? data::kPieceBytes : 0;
-}
-
 bool Persister::TakesMore(Partition* partition) const {
   const Slot* slot = Find(partition);
   // It may be held until it has just the entries that are still to come.
@@ -177,7 +173,7 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
   CHECK_MSG(!slot->hold.has_value() || due.applied_index == slot->hold->at.index,
             "a held store is written up to another entry than its holder has named");
   auto job = std::make_shared<data::PersistJob>(std::move(due));
-  job->piece_bytes = piece_bytes();
+  job->piece_bytes = data::kPieceBytes;
   SizeBatches(*slot, job.get());
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;

@@ -69,9 +69,6 @@ class Persister {
   // Reads values; ends with Partition::TakeValues. What the thread has no room for waits.
   void LoadValues(Partition* partition, ValueRequest request);
 
-  // See data::PersistJob.
-  size_t piece_bytes() const;
-
   // Bytes of entries that are committed and not yet in the store.
   uint64_t pending_bytes() const { return pending_bytes_; }
   // Whether the core must stop taking in work: that is too much, or too many changed values can't

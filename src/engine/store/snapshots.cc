@@ -145,7 +145,7 @@ uint64_t Snapshots::StandbyBytesPerSecond(raft::NodeId peer) const {
   return std::ranges::count(standbys_, peer) > 0 ? core_->config().standby_snapshot_rate : 0;
 }
 
-size_t Snapshots::PieceBytes() const { return core_->persister().piece_bytes(); }
+size_t Snapshots::PieceBytes() const { return data::kPieceBytes; }
 
 // ---- Receiving
 

@@ -92,8 +92,8 @@ Status SetDamagedAside(const storage::DataDirectory& directory, const SlotMap& m
     }
     damage->Forget(path);
     LogWarning(
-        "{} is damaged, and stays unused until a leader of release 0.4.0 or later has sent its "
-        "copy. Meanwhile this node {} in that group",
+        "{} is damaged, and stays unused until a leader has sent its copy. Meanwhile"
+        " this node {} in that group",
         path, group.damage == raft::Damage::kState ? "keeps its vote" : "has no vote");
   }
   return Status::Ok();

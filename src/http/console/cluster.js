@@ -17,10 +17,10 @@ function joinNodes(text, stats) {
   return nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }
 
-// A cache is as full as it should be. A node of 0.4.0 tells only whether some policy evicts.
-const keptMemory = (node) => node.memory - (node['evictable-memory'] ?? (node.evicts ? node.memory : 0));
+// A cache is as full as it should be.
+const keptMemory = (node) => node.memory - node['evictable-memory'];
 const isNearlyFull = (node) => node.maxmemory > 0 && keptMemory(node) >= NEARLY_FULL * node.maxmemory;
-const refusesWrites = (node) => node['memory-full'] ?? (isNearlyFull(node) && node.memory >= node.maxmemory);
+const refusesWrites = (node) => node['memory-full'];
 
 // The worst first: [class, which nodes have it, state, what to do].
 const NODE_FAULTS = [

@@ -37,7 +37,6 @@ void Call::Run(engine::ExecContext& ctx, Handler handler) {
 }
 
 void Call::RunOrStartOver(absl::FunctionRef<void()> handler) {
-  if (!engine::MayRunOnType(ctx, kDocumentType.protocol)) return;
   engine::RunThrowingHandler<Error>(ctx, handler);
 }
 

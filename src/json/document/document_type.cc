@@ -1,7 +1,6 @@
 #include "json/document/document_type.h"
 
 #include "base/check.h"
-#include "base/protocol.h"
 #include "json/document/document.h"
 #include "json/text/cbor.h"
 #include "json/text/parse.h"
@@ -88,7 +87,6 @@ Words RequestForEdit(std::string_view key_bytes, std::string_view bytes) {
 constinit const data::ValueType kDocumentType = {
     .type = data::ObjectType{16},
     .name = "ReJSON-RL",
-    .protocol = kProtocolWithJournals,
     .make = MakeDocument,
     .dump = DumpDocument,
     .restore = RestoreDocument,

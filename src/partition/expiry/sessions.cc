@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/protocol.h"
 #include "partition/partition.h"
 #include "partition/txn/local_txn.h"
 #include "partition/txn/workspace.h"
@@ -141,9 +140,7 @@ void Sessions::AskForSessions() {
 // ---- For the handlers
 
 data::SessionId ExecContext::SessionIdOf(const Key& session) const {
-  data::SessionId id = OwnerOf(session)->sessions().IdOf(*session.object);
-  if (!partition_->host_->AllRead(kProtocolWithSessionSlots)) id.slot = data::kUnknownSlot;
-  return id;
+  return OwnerOf(session)->sessions().IdOf(*session.object);
 }
 
 std::vector<Key> ExecContext::KeysOfSession(const Key& session) {

@@ -20,7 +20,6 @@
 #include <vector>
 
 #include "base/check.h"
-#include "base/protocol.h"
 #include "partition/fiber/fiber_run.h"
 #include "partition/fiber/long_runs.h"
 #include "partition/partition.h"
@@ -194,12 +193,11 @@ void LongRuns::TakeAll() {
       reach = LookAt(all);
       if (reach == Reach::kAll) Take(all);
     });
-  } else if (host_->MayRunLocalTxn() &&
-             !host_->ColocateLeaders(/*required=*/!host_->AllRead(kProtocolWithDistributedTxns))) {
+  } else if (!host_->ColocateLeaders(/*required=*/false)) {
     reach = Reach::kRestartsOnAll;
   } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
     // It has timed out. If this partition goes to another node, that one runs the script.
-    run.outcome.failure = host_->MayRunLocalTxn() ? kTryAgain : kVersionsUnknown;
+    run.outcome.failure = kTryAgain;
     reach = Reach::kGivesWay;
   }
   if (reach == Reach::kWaits) host_->ContinueSoon(partition_);

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/protocol.h"
 #include "partition/partition.h"
 
 namespace holdfast::engine {
@@ -35,7 +34,7 @@ size_t Handover::Bytes() const {
 
 bool Handover::IsWanted() const {
   return partition_->leadership().state() == Leadership::State::kLeads &&
-         !partition_->is_sealed() && host_->AllRead(kProtocolWithHandover) && Bytes() > 0;
+         !partition_->is_sealed() && Bytes() > 0;
 }
 
 // ---- While the leader serves
@@ -51,8 +50,8 @@ raft::Refusal Handover::Transfer(raft::NodeId to, Terms terms) {
   const raft::Group& group = partition_->replica()->group();
   const bool may_transfer = partition_->ready() && to != group.self() &&
                             std::ranges::count(group.membership().voters, to) > 0;
-  const bool copies = may_transfer && IsWanted() && host_->AllRead(kProtocolWithParcels) &&
-                      Bytes() > host_->parcel_sizes().usual && now_ms < terms.until_ms;
+  const bool copies = may_transfer && IsWanted() && Bytes() > host_->parcel_sizes().usual &&
+                      now_ms < terms.until_ms;
   if (!copies) return partition_->replica()->Transfer(to);
   if (terms.is_optional && now_ms < optional_from_ms_) return raft::Refusal::kInvalid;
   BeginCopy(to, terms);
@@ -123,7 +122,7 @@ std::string Handover::Encode(Parcel parcel) {
   parcel.place = std::exchange(copy_->next, copy_->next.Next());
   parcel.may_evict = !copy_->terms.is_optional;
   parcel.sent_ns = static_cast<uint64_t>(host_->clock().MonotonicNs());
-  return EncodeParcel(parcel, /*is_whole=*/host_->AllRead(kProtocolWithParcels));
+  return EncodeParcel(parcel);
 }
 
 void Handover::BeginTransfer() {
@@ -195,7 +194,6 @@ void Handover::SendLast(raft::NodeId to) {
 std::string_view Handover::WhyLeftOut() const {
   if (copy_->has_gap) return "a parcel was lost, and there is no time to begin anew";
   if (copy_->is_target_full) return "the next leader has reached its maxmemory";
-  if (!host_->AllRead(kProtocolWithParcels)) return "nodes of release 0.4.0 take 8 MB at most";
   if (host_->clock().MonotonicMs() >= copy_->terms.until_ms) {
     return "there is no time to copy more than 8 MB";
   }

@@ -146,7 +146,7 @@ bool KeyCopier::Add(const Name& name, size_t room, Parcel* parcel) {
   const data::HashedKey key = keyspace_->Hash(name.second);
   const data::Object* const object = database->table.Find(key);
   if (object != nullptr && AddValue(*database, *object, room, parcel)) return true;
-  // Without an earlier parcel there is nothing to delete, and release 0.4.0 would refuse that.
+  // Without an earlier parcel there is nothing to delete.
   if (has_packed_) {
     data::Effect deletion;
     deletion.kind = data::EffectKind::kDelete;

@@ -4,12 +4,11 @@
 
 namespace holdfast::engine {
 
-std::string EncodeParcel(const Parcel& parcel, bool is_whole) {
+std::string EncodeParcel(const Parcel& parcel) {
   std::string bytes;
   AppendFields(&bytes, parcel.index);
   AppendFields(&bytes, parcel.keys);
   AppendFields(&bytes, parcel.intents);
-  if (!is_whole) return bytes;
   AppendFields(&bytes, parcel.place);
   AppendFields(&bytes, parcel.may_evict);
   AppendFields(&bytes, parcel.sent_ns);

@@ -1,7 +1,7 @@
 // Keys in memory on their way to the next leader (partition/memory/handover.h).
 //
-// Format (base/fields.h): index, keys, intents. Release 0.4.0 sends and reads only that, as the one
-// parcel of a handover. From kProtocolWithParcels on follow: place, may_evict, sent_ns, uses.
+// Format (base/fields.h): index, keys, intents, place, may_evict, sent_ns, uses. A node of
+// 0.5.0 that has just joined sends only the first three, as the one parcel of a handover.
 #pragma once
 
 #include <compare>
@@ -63,8 +63,7 @@ enum class Arrival : uint8_t {
 // How kAfterGap is sent.
 inline constexpr std::string_view kParcelMissing = "ERR an earlier parcel is missing";
 
-// `is_whole`: with the fields that release 0.4.0 can't read.
-std::string EncodeParcel(const Parcel& parcel, bool is_whole);
+std::string EncodeParcel(const Parcel& parcel);
 // Nullopt: the bytes are malformed.
 std::optional<Parcel> DecodeParcel(std::string_view bytes);
 

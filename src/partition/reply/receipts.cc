@@ -7,7 +7,6 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/protocol.h"
 #include "data/receipt_blocks.h"
 #include "partition/partition.h"
 #include "partition/txn/local_txn.h"
@@ -215,11 +214,7 @@ bool Receipts::CopyReceipt(std::string_view name, uint64_t digest, std::string* 
 void Receipts::Put(std::string_view name, int64_t keep_ms, std::string_view value,
                    const data::Author& author) {
   const data::HashedKey hashed = partition_->keyspace().HashReceipt(name);
-  int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
-  // A member is known to run 0.2.0. As the next leader it would end this by the wall clock.
-  if (host_->WhyNoNewRecords().empty() && !host_->AllRead(kProtocolWithReceiptsTime)) {
-    now_ms = std::max(now_ms, host_->NowMs());
-  }
+  const int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
   data::Effect effect = EffectOnReceipt(data::EffectKind::kPut, hashed);
   effect.meta.created = effect.meta.revision = partition_->revisions_->NextAt(host_->NowMs());
   data::DateReceipt(&effect.meta, now_ms, keep_ms);

@@ -116,8 +116,6 @@ SharedBytes ApplyQueue::FinalPayload(const raft::Entry& entry) {
 
 SharedBytes ApplyQueue::TakeChangedTerms() {
   if (!terms_changed_) return nullptr;
-  // A part or a record shows that all members read it, also before the meta group says so here.
-  if (!resolver_->MustStoreTerms() && !host_->WhyNoNewRecords().empty()) return nullptr;
   terms_changed_ = false;
   return std::make_shared<const std::string>(board_->TermsOf(partition_->id()).Encode());
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "base/protocol.h"
 #include "config/audit.h"
 #include "partition/txn/participant.h"
 #include "request/errors.h"
@@ -205,10 +204,6 @@ TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) {
   if (asks_marks_) latch.mark = {request_.author.node, request_.author.client};
   latch.waited_ms = WaitedMs();
   latch.whole = whole_;
-  if (!is_shared() && !setting_.node->AllRead(kProtocolWithSharedTxns)) {
-    if (!site.receipts.empty()) std::tie(latch.once, latch.digest) = site.receipts[0];
-    return latch;
-  }
   TxnLatch::More& more = latch.more.emplace(TxnLatch::More{{}, site.receipts});
   if (whole_.has_value() && !caller_.acl_allowed_all) {
     more.user.emplace(caller_.acl_user, caller_.acl_revision);

@@ -98,8 +98,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     absl::AnyInvocable<void()> ended;  // called before the members' `done`; may be null
   };
 
-  // REQUIRES: MayRunDistributed for each command. With several members, MayShareTxn for each, and
-  // all nodes speak kProtocolWithSharedTxns.
+  // REQUIRES: MayRunDistributed for each command. With several members, MayShareTxn for each.
   Coordinator(TxnSetting setting, Task task);
   ~Coordinator();
 

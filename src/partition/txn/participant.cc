@@ -5,7 +5,6 @@
 #include <variant>
 
 #include "base/check.h"
-#include "base/protocol.h"
 #include "partition/partition.h"
 #include "partition/reply/gate_waiters.h"
 #include "partition/txn/txn_waiter.h"
@@ -145,7 +144,6 @@ void Participant::AddDependency(const data::Dependency& dependency) {
 void Participant::NoteApplied(const TxnId& id, const data::WriteSet& write_set,
                               const data::Dependency& other) {
   AddDependency(other);
-  if (!host_->AllRead(kProtocolWithTraces)) return;
   const auto name_at = [&](uint8_t place) {
     return data::TraceName(partition_->slots().first, other.first, place);
   };

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/protocol.h"
 #include "data/objects/list_object.h"
 #include "data/objects/lock_holders.h"
 #include "data/receipt_blocks.h"
@@ -171,9 +170,7 @@ uint64_t Participant::AddConditions(const TxnLatch& latch, Result* result) {
 }
 
 bool Participant::IsTooLarge(const Request& request) const {
-  const std::optional<KeyPart> part = host_->AllRead(kProtocolWithSharedTxns)
-                                          ? PartUsedBy(*request.command, request.args)
-                                          : std::nullopt;
+  const std::optional<KeyPart> part = PartUsedBy(*request.command, request.args);
   std::vector<int> positions;
   if (!FindKeys(*request.command, request.args, &positions)) return false;
   const data::Keyspace& keyspace = partition_->keyspace();
@@ -235,9 +232,8 @@ bool Participant::RunOnTrial(const TxnLatch& latch, TxnAnswer* answer, data::Wri
   }
   Outcome outcome;
   trial_ = &trial;
-  partition_->histories().TryOut([&] {
-    partition_->Run({command, args, whole.db}, caller, {}, &answer->reply, &outcome);
-  });
+  partition_->histories().TryOut(
+      [&] { partition_->Run({command, args, whole.db}, caller, {}, &answer->reply, &outcome); });
   trial_ = nullptr;
   answer->changes = write_set->changes();
   return outcome.failure.empty() && !answer->reply.empty();

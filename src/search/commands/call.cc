@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "access/acl_check.h"
-#include "base/protocol.h"
 #include "engine/core.h"
 #include "partition/partition.h"
 #include "partition/throwing_handler.h"
@@ -80,7 +79,6 @@ void Call::Run(engine::ExecContext& ctx, void (*handler)(Call&)) {
   Call call(ctx);
   // Also for an error: a definition may not be committed yet.
   for (engine::Partition* const partition : call.partitions) ctx.DependsOn(partition);
-  if (ctx.command.may_write() && !ctx.MayWriteNewRecords(kProtocolWithIndexes)) return;
   engine::RunThrowingHandler<Error>(ctx, [&] { handler(call); });
 }
 

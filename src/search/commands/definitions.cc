@@ -8,7 +8,6 @@
 #include "base/fields.h"
 #include "base/hash.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "partition/partition.h"
 #include "search/commands/call.h"
 #include "search/commands/deletion.h"
@@ -38,7 +37,7 @@ void CheckLimits(size_t indexes, size_t bytes) {
 template <void (*kChange)(Call&, IndexDefinitions*)>
 void Define(Call& call) {
   engine::ExecContext& ctx = call.ctx;
-  if (!ctx.HasAllKeys()) ctx.Fail(engine::kVersionsUnknown);
+  if (!ctx.HasAllKeys()) ctx.Fail(engine::kTryAgain);
   if (&ctx.partition() != call.partitions.front()) return ctx.reply.Ok();
   size_t argument_bytes = 0;
   for (const std::string_view word : call.args) argument_bytes += word.size() + 1;
@@ -108,9 +107,6 @@ void Alter(Call& call, IndexDefinitions* all) {
 // the field the old centre. Leaders send it (Index::SuggestCommand).
 void SetCentre(Call& call, IndexDefinitions* all) {
   const engine::Args args = call.args.subspan(1);
-  if (!call.ctx.partition().host()->AllRead(kProtocolWithCentres)) {
-    throw Error{std::string(engine::kOldNodes)};
-  }
   const Index& index = call.RequireIndex(args[1], kUnknownIndex);
   const std::vector<Field>& fields = index.schema()->fields;
   uint64_t position = 0;

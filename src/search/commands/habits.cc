@@ -1,6 +1,5 @@
 #include "search/commands/habits.h"
 
-#include "base/protocol.h"
 #include "engine/client/client_request.h"
 #include "engine/core.h"
 #include "partition/context.h"
@@ -13,7 +12,7 @@ constexpr int kValkeysDialect = 2;
 
 Habits HabitsAt(const engine::PartitionHost& node, const engine::Caller& caller) {
   Habits habits;
-  if (node.MayHeedLibraries()) habits.dialect = static_cast<int>(node.config().default_dialect);
+  habits.dialect = static_cast<int>(node.config().default_dialect);
   if (caller.library == engine::LibraryKind::kOther || caller.in_script) return habits;
   habits.is_for_valkey = true;
   habits.needs_arrays = caller.library == engine::LibraryKind::kGlide && caller.protocol == 3;

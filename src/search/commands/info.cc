@@ -42,8 +42,7 @@ struct Figures {
   uint64_t percent_indexed = 100;  // of the slowest
   std::vector<uint64_t> searches;  // by dialect
   std::vector<Failures> failures;  // by field
-  // In a part these follow the other fields, and only as far as they aren't empty: releases up to
-  // 0.4.0 neither write nor read them.
+  // In a part these follow the other fields, and only as far as they aren't empty.
   bool is_paused = false;            // the build waits for memory
   std::vector<std::string> centred;  // the names of the fields with a centre
 

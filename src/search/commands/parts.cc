@@ -186,12 +186,6 @@ void TakeParts(engine::Client* client, const engine::Command& command, engine::A
   engine::AnswerMultiPartition(client, {}, "-" + error.text + "\r\n");
 }
 
-bool RefusesWhileUpgrading(engine::Client* client, const engine::Command& command) {
-  const std::string_view why_not = client->core->WhyNoNewRecords();
-  if (!why_not.empty()) engine::Reject(client, &command, why_not);
-  return !why_not.empty();
-}
-
 }  // namespace
 
 std::string BeginPart(const data::IndexDefinition& definition, PartKind kind) {
@@ -215,7 +209,6 @@ void AskForParts(engine::Client* client, const engine::Command& command, engine:
 
 void AskForFewParts(engine::Client* client, const engine::Command& command, engine::Args args,
                     MergeParts merge) {
-  if (RefusesWhileUpgrading(client, command)) return;
   auto take = [&command, merge](engine::Client* owner, engine::Args words,
                                 std::vector<std::string> replies) {
     if (replies.empty()) return AskForParts(owner, command, words, merge);
@@ -228,9 +221,7 @@ bool SendSearch(engine::Client* client, const engine::Command& command, engine::
                 void (*when_apart)(engine::Client*, const engine::Command&, engine::Args)) {
   const engine::SlotMap& map = client->core->engine().map();
   if (!map.is_divided() || !engine::UsesOtherKeys(command, args)) return false;
-  if (!RefusesWhileUpgrading(client, command)) {
-    engine::RunMultiPartitionCommand(client, command, args, map.partition_ids(), when_apart);
-  }
+  engine::RunMultiPartitionCommand(client, command, args, map.partition_ids(), when_apart);
   return true;
 }
 

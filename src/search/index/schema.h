@@ -69,8 +69,8 @@ class Schema {
   Schema(const Schema&) = delete;
   Schema& operator=(const Schema&) = delete;
 
-  // The same definition without the options that only Valkey has, which older nodes and a Redis
-  // couldn't read. The first `kept` words stay as they are. Throws Error.
+  // The same definition without the options that only Valkey has, which a Redis couldn't read.
+  // The first `kept` words stay as they are. Throws Error.
   static std::vector<std::string> Portable(std::vector<std::string> words, size_t kept = 0);
 
   bool is_json() const { return key_type != data::ObjectType::kHash; }

@@ -170,7 +170,6 @@ void Hgetex(ExecContext& ctx) {
   engine::Args fields;
   if (!ParseGetexOptions(ctx, &options, &fields)) return;
   const bool is_over = options.has_time && ctx.IsOver(options.at_ms);
-  if (key && options.has_time && !is_over && !ctx.MayWriteNewRecords()) return;
   HashChange change(ctx, &key);
   ctx.reply.Array(fields.size());
   for (const std::string_view field : fields) {
@@ -204,10 +203,8 @@ void Hsetex(ExecContext& ctx) {
   }
   if (options.has_time && ctx.IsOver(options.at_ms)) {
     SetAndExpire(ctx, &key, pairs);
-  } else if (!options.has_time || ctx.MayWriteNewRecords()) {
-    WriteFields(ctx, &key, options, pairs);
   } else {
-    return;
+    WriteFields(ctx, &key, options, pairs);
   }
   ctx.reply.Integer(1);
 }

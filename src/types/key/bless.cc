@@ -1,6 +1,5 @@
 // BLESS: keys that are never evicted. SCAN is with the other walks (databases.cc).
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "partition/context.h"
 #include "types/rows.h"
 
@@ -18,7 +17,6 @@ void SetBlessing(ExecContext& ctx, bool blessed) {
   // Locks, sessions and sequences are never evicted anyway.
   const bool changes = data::MayBeEvicted(key.object->type()) && key.object->blessed() != blessed;
   if (changes) {
-    if (!ctx.MayWriteNewRecords(kProtocolWithBlessings)) return;
     ctx.Bless(&key, blessed);
     ctx.Notify(key, engine::kGenericEvents, blessed ? "bless" : "unbless");
   }

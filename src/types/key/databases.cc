@@ -7,7 +7,6 @@
 
 #include "base/hash.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "base/text_arena.h"
 #include "partition/context.h"
 #include "partition/partition.h"
@@ -189,11 +188,8 @@ void ScanKeys(ExecContext& ctx, uint64_t cursor, int64_t count,
   if (cursor == 0 && next_slot < kSlots) {
     cursor = Table::SlotCursor(static_cast<uint16_t>(next_slot));
   }
-  if (ctx.partition().host()->AllRead(kProtocolWithClientCursors)) {
-    cursor = data::ClientCursor(cursor);
-  }
   ctx.reply.Array(2);
-  ctx.reply.Bulk(std::to_string(cursor));
+  ctx.reply.Bulk(std::to_string(data::ClientCursor(cursor)));
   ReplyNames(ctx, names);
   walk.DeleteExpired();
 }
@@ -350,7 +346,6 @@ void Flushdb(ExecContext& ctx) {
                         EqualsIgnoreCase(ctx.args[2], "IFEMPTY");
   if (if_empty && AnswersWithoutFlush(ctx)) return;
   if (if_empty || HasOption(ctx, "MEMORY")) {
-    if (!ctx.MayWriteNewRecords(kProtocolWithDatabasesInMemory)) return;
     if (ctx.partition().keyspace().map().histories.HasAnyIn(ctx.db())) {
       ctx.DependsOnAll();
       return ctx.Error(
@@ -465,7 +460,6 @@ constexpr Row kDatabaseRows[] = {
         .RunsInEach()
         .Group("server")
         .Acl(kAclKeyspace | kAclDangerous)
-        .Traits(kOnlyAtomic)
         .Databases(DatabaseUse::kNamed, EachNamesDatabase),
 };
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "config/config.h"
 #include "data/objects/value_type.h"
 #include "partition/context.h"
@@ -87,13 +86,8 @@ bool ReadPayload(ExecContext& ctx, data::DumpedValue* dumped) {
   } else if (dumped->type == ObjectType::kSequence &&
              (!data::DecodeSequence(dumped->value, &sequence) || sequence.increment <= 0)) {
     ctx.Error("ERR Bad data format");
-  } else if (const data::ValueType* const type = data::FindValueType(dumped->type)) {
-    return ctx.MayWriteNewRecords(type->protocol);
   } else {
-    const TimedType& timed = dumped->type == ObjectType::kSet ? kTimedMembers : kTimedFields;
-    const bool expire = data::SomeExpire(dumped->type, dumped->value);
-    return (!expire || ctx.MayWriteNewRecords(timed.version)) &&
-           (!dumped->has_requests || ctx.MayWriteNewRecords(kProtocolWithBlessings));
+    return true;
   }
   return false;
 }

@@ -8,7 +8,6 @@
 #include <string>
 
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "data/history/past_renewal.h"
 #include "partition/partition.h"
 #include "request/history_request.h"
@@ -135,7 +134,7 @@ bool FitsHistory(ExecContext& ctx, std::string_view prefix, const std::string& n
 
 bool HasAllPartitions(ExecContext& ctx) {
   if (ctx.HasAllKeys()) return true;
-  if (ctx.MayWriteNewRecords()) ctx.Error(engine::kTryAgain);
+  ctx.Error(engine::kTryAgain);
   return false;
 }
 
@@ -183,7 +182,7 @@ void HistoryOpen(ExecContext& ctx) {
   if (!ParseUint64(ctx.args[3], &wanted.keep_ms) || !ParseUint64(ctx.args[4], &wanted.keep_bytes)) {
     return ctx.Error(engine::kNotInteger);
   }
-  if (!ctx.MayWriteNewRecords(kProtocolWithHistories) || !UseAllPartitions(ctx)) return;
+  if (!UseAllPartitions(ctx)) return;
   if (const std::string why = WhyNoHistory(ctx, wanted.prefix); !why.empty()) return ctx.Error(why);
   for (const Partition* partition : ctx.partitions()) {
     if (!HasNumbersLeft(ctx, partition->keyspace().map())) return;

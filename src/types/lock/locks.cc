@@ -107,7 +107,7 @@ bool ParseLock(ExecContext& ctx, size_t i, LockForm form, LockRequest* request) 
     return false;
   }
   if (request->holder.limit == 0) request->holder.limit = 1;
-  return request->holder.limit == 1 || ctx.MayWriteNewRecords();
+  return true;
 }
 
 // The owner asks again, perhaps because the first answer was lost: same token, and at least the

@@ -30,7 +30,6 @@ bool IsInSession(const Key& key, const data::SessionId& session) {
 
 bool FindSession(ExecContext& ctx, std::string_view id, std::string_view name,
                  data::SessionId* session) {
-  if (!ctx.MayWriteNewRecords()) return false;
   const Key key = ctx.FindForRead(id);
   if (!ctx.IsOrMissing(key, ObjectType::kSession)) return false;
   if (!key) {
@@ -50,7 +49,7 @@ namespace {
 
 void SessionOpen(ExecContext& ctx) {
   int64_t ms;
-  if (!ctx.ParseInt(3, &ms) || !ctx.MayWriteNewRecords()) return;
+  if (!ctx.ParseInt(3, &ms)) return;
   if (ms < 1 || ms > kLongestLeaseMs) {
     ctx.Error("ERR lease must be 1 to " + std::to_string(kLongestLeaseMs) + " milliseconds");
     return;

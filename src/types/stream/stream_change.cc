@@ -138,11 +138,9 @@ void StreamChange::PutConsumer(std::string_view name, bool is_given) {
   CHECK(group_exists_);
   const data::StreamConsumer* consumer = group_ != nullptr ? group_->Find(name) : nullptr;
   data::StreamConsumerValue times{ctx_.now_ms()};
-  if (ctx_.MembersReadNewRecords()) {
-    const int64_t before =
-        consumer != nullptr ? consumer->active_ms() : data::StreamConsumerValue::kNever;
-    times.active_ms = is_given ? ctx_.now_ms() : before;
-  }
+  const int64_t before =
+      consumer != nullptr ? consumer->active_ms() : data::StreamConsumerValue::kNever;
+  times.active_ms = is_given ? ctx_.now_ms() : before;
   if (consumer == nullptr && new_consumers_.emplace(name).second && !HasRecord(group_, name)) {
     ++head_.consumers;
   }
@@ -239,8 +237,6 @@ void NoteAttempt(engine::ExecContext& ctx, engine::Key* key, std::string_view gr
   if (is_known) {
     consumer->asked_ms = ctx.now_ms();
     if (consumer->times.seen_ms > ctx.now_ms() - kLogAttemptAfterMs) return;
-    // The old record has one time, which also stands for the last entry that it was given.
-    if (!ctx.MembersReadNewRecords()) return;
   }
   StreamChange change(ctx, key, group);
   change.PutConsumer(name, /*is_given=*/false);

@@ -5,7 +5,6 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "types/rows.h"
 #include "types/stream/stream_args.h"
 
@@ -136,7 +135,6 @@ void Xcfgset(ExecContext& ctx) {
     }
   }
   if (!key) return ctx.Error(engine::kNoSuchKey);
-  if (!ctx.MayWriteNewRecords(kProtocolWithBlessings)) return;
   if (settings.duration_s != before.duration_s || settings.most != before.most) {
     StreamChange change(ctx, &key);
     change.PutSettings(settings);
@@ -158,7 +156,6 @@ void Xidmprecord(ExecContext& ctx) {
   Key key = ctx.FindForWrite(ctx.args[1]);
   if (!ctx.IsOrMissing(key, data::ObjectType::kStream)) return;
   if (!key) return ctx.Error(engine::kNoSuchKey);
-  if (!ctx.MayWriteNewRecords(kProtocolWithBlessings)) return;
   StreamChange change(ctx, &key);
   NoteAdded(ctx, StreamAt(key), data::StreamRequestName(ctx.args[2], ctx.args[3]), id, &change);
   change.Emit({});

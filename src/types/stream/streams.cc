@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "config/config.h"
 #include "types/rows.h"
 #include "types/stream/stream_args.h"
@@ -297,7 +296,6 @@ void Xadd(ExecContext& ctx) {
   StreamChange change(ctx, &key);
   std::string request;
   if (options.request.is_named()) {
-    if (!ctx.MayWriteNewRecords(kProtocolWithBlessings)) return;
     request = NameOf(options.request, fields);
     if (const auto id = FindAdded(ctx, StreamAt(key), request, &change)) {
       change.Emit({});

@@ -8,7 +8,6 @@
 #include <cmath>
 
 #include "base/numbers.h"
-#include "base/protocol.h"
 #include "types/blocking.h"
 #include "types/options.h"
 #include "types/rows.h"
@@ -107,7 +106,7 @@ bool ParseScoredPop(ExecContext& ctx, size_t at, PopFromKeys* options) {
     ctx.Error("ERR DUE needs MIN: scores are times then, and what is due first is taken first");
     return false;
   }
-  return options->lease_ms == 0 || ctx.MayWriteNewRecords(kProtocolWithLeasedJobs);
+  return true;
 }
 
 // The first key that has something to take. `due`: when the first members of those before it, which
@@ -204,7 +203,6 @@ void Ifscore(ExecContext& ctx) {
   if (!ParseDouble(ctx.args[3], &expected)) return ctx.Error(engine::kNotFloat);
   // EXEC has asked before it ran anything, and what it does counts as done then.
   if (ctx.caller.guards_asked) return ctx.reply.Ok();
-  if (!ctx.MayWriteNewRecords(kProtocolWithLeasedJobs)) return;
   const SortedSetObject* set;
   if (!FindSortedSet(ctx, ctx.args[1], &set)) return;
   if (set == nullptr || set->Score(ctx.args[2]) != expected) return ErrorChanged(ctx, ctx.args[1]);

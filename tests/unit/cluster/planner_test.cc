@@ -18,7 +18,6 @@ struct Planned {
   Circumstances now{.factor = 3};
 
   explicit Planned(uint32_t partitions = 2) : map(engine::SlotMap::Founded(partitions)) {
-    view.version = kProtocolWithPlans;
     for (const raft::NodeId id : {1, 2, 3}) Add(id);
     for (const uint32_t id : map.group_ids()) view.partitions[id] = {5, {1, 2, 3}, {}, {}};
   }
@@ -47,8 +46,6 @@ struct Planned {
 
 TEST_CASE("an older cluster keeps everything everywhere until its factor is set") {
   View view;
-  CHECK(FactorOf(view, 3) == SIZE_MAX);
-  view.version = kProtocolWithPlans;
   CHECK((FactorOf(view, 0) == SIZE_MAX && FactorOf(view, 3) == 3));
   view.plans.is_new = true;
   CHECK(FactorOf(view, 0) == 5);

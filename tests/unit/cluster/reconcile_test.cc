@@ -27,6 +27,10 @@ struct World {
     status.promotable = promotable;
     peers[id] = status;
   }
+  // The meta group has heard that these nodes have the data of all groups.
+  void HaveAllData(const Ids& ids) {
+    for (uint32_t group = 0; group <= kMeta; ++group) view.partitions[group].ready = ids;
+  }
   PeerStatusOf StatusOf() const {
     return [this](raft::NodeId id) -> std::optional<raft::PeerStatus> {
       const auto it = peers.find(id);
@@ -52,6 +56,7 @@ TEST_CASE("newcomers become learners, and voters one by one when they have caugh
   CHECK(step.change->learners == Ids{2, 3});
 
   world.members.learners = {2, 3};
+  world.HaveAllData({2, 3});
   CHECK(world.Next().nothing());
   world.Peer(2, 10, /*promotable=*/false);
   CHECK(world.Next().nothing());
@@ -74,6 +79,7 @@ TEST_CASE("a machine that comes back without its data votes in place of the node
   world.Peer(2, 90, true);
   world.Peer(3, 50, false);
   world.Peer(4, 90, true);
+  world.HaveAllData({4});
   CHECK(world.Next().nothing());  // the old one was heard of a moment ago
   world.Peer(3, 50, false, /*active=*/false);
   const ReconcileStep step = world.Next();
@@ -89,8 +95,6 @@ TEST_CASE("nobody votes before he has the data of all groups") {
   world.Node(1, NodeState::kMember);
   world.Node(2, NodeState::kJoining);
   world.Peer(2, 90, true);
-  CHECK(world.Next().change.has_value());  // older nodes don't say who is ready
-  world.view.version = kVersionWithReady;
   CHECK(world.Next().nothing());
   world.view.partitions[0] = {5, {1}, {2}, {2}};
   world.view.partitions[1] = {5, {1}, {2}, {}};
@@ -126,7 +130,6 @@ TEST_CASE("who leaves follows every partition until it votes in none") {
   world.Node(2, NodeState::kLeaving);
   world.Peer(2, 90, true);
   world.Peer(3, 90, true);
-  world.view.version = kVersionWithReady;
   world.view.partitions[0].voters = {1, 2, 3};
   world.view.partitions[1].voters = {1, 2, 3};
   world.view.partitions[kMeta].voters = {1, 2, 3};
@@ -156,6 +159,7 @@ TEST_CASE("who leaves stays as long as the others would be no majority") {
   CHECK(world.Next().change->learners == Ids{4});
   world.members.learners = {4};
   world.Peer(4, 90, true);
+  world.HaveAllData({4});
   CHECK(world.Next().change->voters == Ids{1, 2, 3, 4});
   world.members = {{1, 2, 3, 4}, {}, {}};
   CHECK(world.Next().change->voters == Ids{1, 3, 4});

@@ -21,7 +21,6 @@ struct TwoRegions {
   Circumstances now{.factor = 5};
 
   explicit TwoRegions(std::string_view zones = "eeewww") {
-    view.version = kProtocolWithStandbys;
     for (raft::NodeId id = 1; id <= zones.size(); ++id) {
       view.nodes[id] = {NodeState::kMember, "a" + std::to_string(id) + ":1", ""};
       plans.reports[id].zone = zones.substr(id - 1, 1);

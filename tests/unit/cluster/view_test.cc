@@ -72,12 +72,16 @@ TEST_CASE("records come back as they were, and nothing else is taken for one") {
   }
 }
 
-TEST_CASE("the version of a cluster that has noted none is that of the first release") {
-  CHECK(View().version == kFirstVersion);
+TEST_CASE("a version below that of the previous release counts as that one") {
+  View view;
+  for (view.stored_version = 0; view.stored_version <= kProtocolMin; ++view.stored_version) {
+    CHECK(view.version() == kProtocolMin);
+  }
+  CHECK(view.version() == kProtocolMin + 1);
   uint16_t version = 0;
   CHECK(DecodeVersion(EncodeVersion(7), &version).ok());
   CHECK(version == 7);
-  for (const char* bad : {"", "1", "1 x", "1 2", "1 65536", "1 7 8", "2 7"}) {
+  for (const char* bad : {"", "1", "1 x", "1 0", "1 65536", "1 7 8", "2 7"}) {
     CAPTURE(bad);
     CHECK(DecodeVersion(bad, &version).code() == Code::kCorruption);
   }

@@ -209,13 +209,11 @@ class Bench final : public engine::PartitionHost {
   bool no_touch = false;  // CLIENT NO-TOUCH
   uint64_t used_memory = 0;
   bool store_is_behind = false;
-  uint16_t members_read = UINT16_MAX;  // the cluster's version
   const engine::Once* once = nullptr;
 
   // ---- PartitionHost
   const engine::Config& config() const override { return config_; }
   const Clock& clock() const override { return clock_; }
-  bool AllRead(uint16_t version) const override { return version <= members_read; }
   engine::CoreStats* stats() override { return &stats_; }
   int64_t NowMs() override { return clock_.WallMs(); }
   void CommandDone(const engine::Request&, const engine::Caller&, int64_t,

@@ -199,9 +199,6 @@ TEST_CASE("a wrong lease or ticket changes nothing") {
   CHECK(error_of("IFSCORE none a 1") == "CHANGED none");
   jobs.bench.Do("SET text 1");
   CHECK(error_of("IFSCORE text a 1").starts_with("WRONGTYPE"));
-  jobs.bench.members_read = kProtocolWithLeasedJobs - 1;
-  CHECK(error_of("ZMPOP 1 jobs MIN DUE LEASE 5") == engine::kOldNodes);
-  CHECK(error_of("IFSCORE jobs a 1") == engine::kOldNodes);
   CHECK(jobs.bench.Do("ZMPOP 1 jobs MIN DUE") == Job("a", jobs.now_ms - 5));
 }
 

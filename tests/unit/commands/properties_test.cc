@@ -88,7 +88,6 @@ TEST_CASE("the rows of each trait") {
       {kRunsWhenRemoved, "psync"},
       {kSilentWhenRemoved, "sentinel|*"},
       {kNeverAtomic, "keys"},
-      {kOnlyAtomic, "swapdb"},
       {kNeedsLittle, "set"},
       {kTakesInPlace, "xreadgroup"},
       {kClosesRevisions, "history|*"},

@@ -14,6 +14,25 @@ data::SessionId SessionOfKey(Bench* bench, std::string_view key) {
       data::Keyspace::MetaOf(database, database.table.Find(keyspace.Hash(key))));
 }
 
+// Makes the key as 0.2.0 has stored it.
+void ForgetSlotOfSession(Bench* bench, std::string_view key) {
+  data::Keyspace& keyspace = bench->partition().keyspace();
+  const data::Database& database = *keyspace.Logical(0);
+  const data::HashedKey hashed = keyspace.Hash(key);
+  data::Object* const object = database.table.Find(hashed);
+  const std::string value(object->value());
+  data::Effect effect;
+  effect.kind = data::EffectKind::kPut;
+  effect.slot = hashed.slot;
+  effect.hash = hashed.hash;
+  effect.database = keyspace.map().physical[0];
+  effect.key = key;
+  effect.value = value;
+  effect.meta = data::Keyspace::MetaOf(database, object);
+  effect.meta.session_slot = data::kUnknownSlot;
+  keyspace.Apply(effect, object);
+}
+
 TEST_CASE("a key keeps its session's slot, whatever is done to it") {
   Bench bench;
   bench.Do("SESSION OPEN s 9000");
@@ -32,10 +51,9 @@ TEST_CASE("a key keeps its session's slot, whatever is done to it") {
 TEST_CASE("keys without the slot of their session end with it as the others do") {
   Bench bench;
   bench.Do("SESSION OPEN s 9000");
-  bench.members_read = 4;
   const std::string token = bench.Do("LOCK old me SESSION s");
+  ForgetSlotOfSession(&bench, "old");
   CHECK(SessionOfKey(&bench, "old").slot == data::kUnknownSlot);
-  bench.members_read = 5;
   bench.Do("SET new 1 SESSION s");
   CHECK(bench.Do("LOCK old me SESSION s") == token);
   CHECK(bench.Do("PTTL old") == bench.Do("PTTL new"));

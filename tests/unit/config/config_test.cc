@@ -276,14 +276,10 @@ TEST_CASE("CONFIG SET is all or nothing, with Redis's errors") {
   CHECK(config.maxmemory_bytes == 10000001);
 }
 
-TEST_CASE("what was allowed once still starts") {
+TEST_CASE("a size above its range is refused, at the start and later") {
   Config config;
-  CHECK(CapOptions(&config).empty());
-  CHECK(Set(&config, "lua-memory-limit", "3gb").ok());
-  CHECK(CapOptions(&config) ==
-        std::vector<std::string>{"lua-memory-limit is 1gb instead of 3gb: more is not possible"});
-  CHECK(config.script_memory_bytes == 1ULL << 30);
-  CHECK(CapOptions(&config).empty());
+  CHECK(Set(&config, "lua-memory-limit", "3gb").message() ==
+        "argument must be between 4194304 and 1073741824 inclusive");
   CHECK(
       Change(&config, {"lua-memory-limit", "1025mb"}) ==
       "ERR CONFIG SET failed (possibly related to argument 'lua-memory-limit') - argument must be "

@@ -21,7 +21,6 @@ const Command kScriptKill{.route = Route::kEveryPartition, .acl = kAclScripting}
 const Command kDbsize{.flags = kReadonly, .route = Route::kEveryPartition};
 const Command kKeys{.flags = kReadonly, .traits = kNeverAtomic, .route = Route::kEveryPartition};
 const Command kFlushall{.flags = kWrite, .route = Route::kEveryPartition};
-const Command kSwapdb{.flags = kWrite, .traits = kOnlyAtomic, .route = Route::kEveryPartition};
 const Command kScan{.flags = kReadonly, .route = Route::kByCursor};
 const Command kSearch{.flags = kReadonly, .route = Route::kKeys, .send = SendsNothing};
 const Command kPing{};
@@ -36,13 +35,13 @@ enum RequestCase : unsigned {
   kAnyKey = 1u << 3,
   kOnce = 1u << 4,
   kStreamEnds = 1u << 5,
-  kOwnThread = 1u << 6,
-  kSentReadonly = 1u << 7,
-  kBehindSeries = 1u << 8,
-  kBehindRequest = 1u << 9,  // which may not have run
-  kBehindReply = 1u << 10,   // whose request has run
-  kBehindFollowerRead = 1u << 11,
-  kSimple = 1u << 12,
+  kOwnThread = 1u << 5,
+  kSentReadonly = 1u << 6,
+  kBehindSeries = 1u << 7,
+  kBehindRequest = 1u << 8,  // which may not have run
+  kBehindReply = 1u << 9,    // whose request has run
+  kBehindFollowerRead = 1u << 10,
+  kSimple = 1u << 11,
 };
 
 RequestFacts MakeRequest(const Command* command, unsigned with) {
@@ -71,10 +70,9 @@ enum NodeCase : unsigned {
   kFollower = 1u << 2,
   kNoCopy = 1u << 3,
   kLocalReads = 1u << 4,
-  kOldCluster = 1u << 5,
-  kBusyLane = 1u << 6,
-  kOfMeta = 1u << 7,
-  kReplaced = 1u << 8,
+  kBusyLane = 1u << 5,
+  kOfMeta = 1u << 6,
+  kReplaced = 1u << 7,
 };
 
 NodeFacts MakeNode(unsigned with) {
@@ -88,7 +86,6 @@ NodeFacts MakeNode(unsigned with) {
           .leads = leads,
           .has_copy = !has(kNoCopy),
           .has_busy_lane = has(kBusyLane),
-          .is_upgraded = !has(kOldCluster),
           .leads_all_alike = leads,
           .follows_all = has(kFollower)};
 }
@@ -150,17 +147,12 @@ const WayRow kWayRows[] = {
     {&kMget, kTwoKeys, kLeader, Way::kMultiPartition},
     {&kMget, kTwoKeys | kSentReadonly, kFollower, Way::kMultiPartition},
     {&kMget, kTwoKeys, kFollower | kLocalReads, Way::kCopies, Way::kMultiPartition},
-    {&kMget, kTwoKeys, kFollower | kLocalReads | kOldCluster, Way::kCopies, Way::kEachPartition},
     {&kMget, kTwoKeys, kNoCopy | kLocalReads, Way::kMultiPartition},
     {&kMget, kTwoKeys | kBehindReply, kFollower | kLocalReads, Way::kMultiPartition},
     {&kMget, kTwoKeys | kOnce, kFollower | kLocalReads, Way::kMultiPartition},
     {&kGet, kTwoKeys, kFollower | kLocalReads, Way::kMultiPartition},
     {&kMset, kTwoKeys, kFollower | kLocalReads, Way::kMultiPartition},
-    {&kMset, kTwoKeys, kOldCluster, Way::kEachPartition},
-    {&kMset, kTwoKeys | kOnce, kOldCluster, Way::kRefused},
-    {&kRename, kTwoKeys, kOldCluster, Way::kRefused},
     {&kEval, kAnyKey, kLeader, Way::kMultiPartition},
-    {&kEval, kAnyKey, kOldCluster, Way::kHere, Way::kRouted},
 
     // The whole keyspace.
     {&kDbsize, kAnyKey, kAlone, Way::kMultiPartition},
@@ -168,9 +160,6 @@ const WayRow kWayRows[] = {
     {&kDbsize, kAnyKey, kFollower, Way::kEachPartition},
     {&kDbsize, kPlain, kLeader, Way::kHere, Way::kRouted},
     {&kFlushall, kAnyKey, kFollower, Way::kMultiPartition},
-    {&kFlushall, kAnyKey, kOldCluster, Way::kEachPartition},
-    {&kSwapdb, kAnyKey, kFollower, Way::kMultiPartition},
-    {&kSwapdb, kAnyKey, kOldCluster, Way::kRefused},
     {&kKeys, kAnyKey, kAlone, Way::kEachPartition},
     {&kScan, kAnyKey, kAlone, Way::kEachPartition},
     {&kScriptKill, kAnyKey, kAlone, Way::kEachPartition},
@@ -182,7 +171,6 @@ const WayRow kWayRows[] = {
     {kExec, kTwoKeys, kFollower | kLocalReads, Way::kMultiPartition},
     {kExec, kAnyKey, kLeader, Way::kMultiPartition},
     {kExec, kPlain, kReplaced, Way::kMultiPartition},
-    {kExec, kTwoKeys, kOldCluster, Way::kRefused},
     {kExec, kPinned | kOwnThread, kLeader, Way::kHere, Way::kRouted},
     {kExec, kPinned | kOwnThread, kOtherCore, Way::kRouted},
     {kExec, kPinned | kOwnThread, kReplaced, Way::kRouted},
@@ -190,7 +178,6 @@ const WayRow kWayRows[] = {
     // The node's own calls.
     {&kPing, kPinned, kFollower | kOfMeta, Way::kRouted},
     {&kSet, kPinned | kAnyKey, kFollower, Way::kMultiPartition},
-    {&kSet, kPinned | kAnyKey, kOldCluster, Way::kHere, Way::kRouted},
 };
 
 TEST_CASE("the way of each kind of request, and the next one when that fails") {

@@ -20,16 +20,12 @@ std::shared_ptr<Routed> TxnStep() {
 TEST_CASE("a former leader that says nothing is not waited for") {
   Led led;
   RouterModel& model = led.model;
-  int64_t waits_ms = Router::kAbandonMs;
-  SUBCASE("its heartbeats are missing") { waits_ms = 0; }
-  SUBCASE("its release sends none") { model.protocol = kProtocolWithNodeHeartbeat - 1; }
   model.Submit("w1");
   model.Submit("r2");
   model.Connect(3);
   model.Lead(3);
   model.Hint(3);
   model.Submit("w3");
-  if (waits_ms > 0) model.Advance(waits_ms - 1);
   CHECK(model.answers.empty());
   model.Advance(1);
   CHECK(model.AnswerOf("w1") == kInDoubt);

@@ -287,7 +287,6 @@ class RouterModel final : public RouterHost {
     return true;
   }
   size_t MaxItemBytes() const override { return 1000; }
-  uint16_t ProtocolOf(uint64_t) const override { return protocol; }
   int64_t WallMs() const override { return NowMs(); }
   bool PeerLives(uint64_t) const override { return peers_live; }
   uint64_t AuthorNode() const override { return 7; }
@@ -325,7 +324,6 @@ class RouterModel final : public RouterHost {
   int64_t repeat_for_ms = kAlwaysSafeMs;
   int64_t last_waited_ms = 0;
   bool last_in_doubt = false;
-  uint16_t protocol = kProtocolMax;
   bool peers_live = false;
   bool is_sealed = false;
   NotesSource notes_source = NotesSource::kNone;

@@ -378,23 +378,16 @@ TEST_CASE("a node that has stood still asks for no mark that may be forgotten") 
 }
 
 TEST_CASE("a blocked write is in doubt when no leader is left that could tell") {
-  for (const bool takes_doubt : {true, false}) {
-    Led led;
-    RouterModel& model = led.model;
-    model.Submit("b1");
-    model.Settle();
-    model.Advance(60'000);
-    model.Break(led.link);
-    if (!takes_doubt) model.protocol = kProtocolWithDoubt - 1;
-    if (takes_doubt) {
-      model.Advance(model.retry_timeout_ms);
-    } else {
-      model.Connect(2);
-    }
-    CHECK(model.AnswerOf("b1") == kInDoubt);
-    CHECK(model.stats()->forwarded_in_doubt == 1);
-    CHECK_FALSE(model.router.busy(0));
-  }
+  Led led;
+  RouterModel& model = led.model;
+  model.Submit("b1");
+  model.Settle();
+  model.Advance(60'000);
+  model.Break(led.link);
+  model.Advance(model.retry_timeout_ms);
+  CHECK(model.AnswerOf("b1") == kInDoubt);
+  CHECK(model.stats()->forwarded_in_doubt == 1);
+  CHECK_FALSE(model.router.busy(0));
 }
 
 TEST_CASE("cancelling a blocked request, and unblocking it") {

@@ -206,7 +206,6 @@ bool RecoverWithFault(storage::SimFileSystem* fs, uint64_t nth, size_t* unfinish
 }
 
 void CheckIsAlone(const NodeSummary& node) {
-  CHECK_FALSE(node.recovering);
   CHECK(node.identity.cluster_id != kOldCluster);
   for (const GroupState& group : node.groups) {
     CHECK(group.members == raft::Membership{{node.identity.node_id}, {}, {}});

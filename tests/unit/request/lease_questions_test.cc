@@ -15,7 +15,7 @@ SlotMap AfterSplit() {
 
 TEST_CASE("for a session the partition is asked that has its slot now") {
   const auto session = data::SessionId::Of(5000, 42, 2);
-  LeaseQuestions questions(AfterSplit(), {session}, /*with_slots=*/true);
+  LeaseQuestions questions(AfterSplit(), {session});
   REQUIRE(questions.parts().size() == 1);
   CHECK(questions.parts()[0].words == Asked{"SESSION", "LEASES", "3", "42:5000:5000"});
   SUBCASE("it is gone") { CHECK(questions.Take(0, "*1\r\n:-1\r\n") == Answers{{session, -1}}); }
@@ -30,7 +30,7 @@ TEST_CASE("for a session the partition is asked that has its slot now") {
 
 TEST_CASE("the session of an old key is over when no child of its partition has it") {
   const data::SessionId old{42};
-  LeaseQuestions questions(AfterSplit(), {old}, /*with_slots=*/true);
+  LeaseQuestions questions(AfterSplit(), {old});
   REQUIRE(questions.parts().size() == 2);
   CHECK(questions.parts()[0].words == Asked{"SESSION", "LEASES", "0", "42:0:999"});
   CHECK(questions.parts()[1].words == Asked{"SESSION", "LEASES", "3", "42:1000:8191"});
@@ -45,17 +45,18 @@ TEST_CASE("the session of an old key is over when no child of its partition has 
 TEST_CASE("a partition without a leader keeps back no answer of another one") {
   const auto here = data::SessionId::Of(1, 7, 2);
   const auto there = data::SessionId::Of(9000, 7, 2);
-  LeaseQuestions questions(SlotMap::Founded(2), {here, there}, /*with_slots=*/false);
-  CHECK(questions.parts()[1].words == Asked{"SESSION", "LEASES", "1", "7"});  // as 0.2.0 takes it
+  LeaseQuestions questions(SlotMap::Founded(2), {here, there});
+  CHECK(questions.parts()[1].words ==
+        Asked{"SESSION", "LEASES", "1", LeaseQuestion{7, {9000, 9000}}.Text()});
   CHECK(questions.Take(1, "*1\r\n:5\r\n") == Answers{{there, 5}});
 }
 
 TEST_CASE("a question for a lease is read as it was written") {
   LeaseQuestion question{.slots = {3, 4}};
   CHECK(question.Parse("12"));
-  CHECK(question.Text(true) == "12:3:4");
+  CHECK(question.Text() == "12:3:4");
   CHECK(question.Parse("13:0:16383"));
-  CHECK(question.Text(true) == "13:0:16383");
+  CHECK(question.Text() == "13:0:16383");
   for (const char* wrong : {"", "x", "1:2", "1:3:2", "1:2:16384", "1:2:3:4", "-1:2:3", ":2:3"}) {
     CHECK_FALSE(question.Parse(wrong));
   }

@@ -165,20 +165,18 @@ TEST_CASE("replies and cancels arrive as they were sent") {
   CHECK(cancel.mode == PeerCancelMode::kError);
 }
 
-TEST_CASE("losses travel only to nodes that read them") {
+TEST_CASE("losses travel with a request") {
   PeerRequest sent = Transaction();
   sent.losses = 300;
   PeerRequest request;
   REQUIRE(DecodePeerRequest(EncodePeerRequest(sent), &request).ok());
   CHECK(request.losses == 300);
   CHECK(request.id == sent.id);
-  sent.FitTo(kProtocolWithNotices - 1, 0, [] { return 0; });
-  CHECK(EncodePeerRequest(sent) == EncodePeerRequest(Transaction()));
-  REQUIRE(DecodePeerRequest(EncodePeerRequest(sent), &request).ok());
+  REQUIRE(DecodePeerRequest(EncodePeerRequest(Transaction()), &request).ok());
   CHECK(request.losses == 0);
 }
 
-TEST_CASE("a client's library travels only to nodes that read it") {
+TEST_CASE("a client's library travels with its request") {
   for (const LibraryKind library : {LibraryKind::kValkey, LibraryKind::kGlide}) {
     PeerRequest sent = NamedTransaction();
     sent.no_evict = true;
@@ -188,13 +186,6 @@ TEST_CASE("a client's library travels only to nodes that read it") {
     CHECK(request.MakeCaller().library == library);
     CHECK(request.no_evict);
     CHECK(request.origin == sent.origin);
-
-    PeerRequest to_older = Transaction();
-    to_older.library = library;
-    to_older.FitTo(kProtocolWithLibraries - 1, 0, [] { return 0; });
-    CHECK(EncodePeerRequest(to_older) == EncodePeerRequest(Transaction()));
-    REQUIRE(DecodePeerRequest(EncodePeerRequest(to_older), &request).ok());
-    CHECK(request.library == LibraryKind::kOther);
   }
 }
 

@@ -101,30 +101,27 @@ TEST_CASE("a newer format says so, whatever else it holds") {
   CHECK(Mentions(directory.status(), "newer"));
 }
 
-TEST_CASE("a recovery leaves the cluster for a new one, also after one of 0.3.0 was interrupted") {
+TEST_CASE("a recovery leaves the cluster for a new one") {
   SimFileSystem fs;
   uint64_t node_id = 0;
   {
     auto directory = OpenDataDirectory(&fs, "/data", 4);
     node_id = directory.value().identity().node_id;
     REQUIRE(directory.value().JoinCluster(77, 4, 5).ok());
-    CHECK_FALSE(directory.value().IsRecovering().value());
-    REQUIRE(directory.value().ChangeCluster(78, 5, "").value() == 77);
-    REQUIRE(WriteFileAtomically(&fs, "/data/recovering", "77\n").ok());
-  }
-  fs.CrashLosingAll();
-  {
-    auto directory = OpenDataDirectory(&fs, "/data", 0);
-    CHECK(directory.value().identity().node_id == node_id);
-    CHECK(directory.value().identity().cluster_id == 78);
-    CHECK(directory.value().IsRecovering().value());
-    REQUIRE(directory.value().ChangeCluster(79, 5, "").value() == 77);
+    REQUIRE(directory.value().ChangeCluster(78, 5, "").ok());
   }
   fs.CrashLosingAll();
   const auto directory = OpenDataDirectory(&fs, "/data", 0);
-  CHECK(directory.value().identity().cluster_id == 79);
+  CHECK(directory.value().identity().node_id == node_id);
+  CHECK(directory.value().identity().cluster_id == 78);
   CHECK(directory.value().identity().partitions == 4);
-  CHECK_FALSE(directory.value().IsRecovering().value());
+}
+
+TEST_CASE("a recovery that 0.3.0 has left half done is refused, with the release that ends it") {
+  SimFileSystem fs;
+  REQUIRE(OpenDataDirectory(&fs, "/data", 4).ok());
+  REQUIRE(WriteFileAtomically(&fs, "/data/recovering", "77\n").ok());
+  CHECK(OpenDataDirectory(&fs, "/data", 0).status().message().ends_with("--recover of 0.5.0"));
 }
 
 TEST_CASE("P41 no boot number is used twice and the node stays itself, whatever call fails") {

@@ -194,10 +194,23 @@ TEST_CASE("who doesn't belong together is told so") {
 
   other = Of(2);
   other.self.protocol_min = other.self.protocol_max = kProtocolMax + 1;
-  CHECK(Mentions(Shake(Of(1), other), "protocol versions"));
+  CHECK(Mentions(Shake(Of(1), other), "stop all nodes and upgrade them together"));
   other.self.protocol_min = kProtocolMin;
   CHECK(Shake(Of(1), other).status.ok());
   CHECK(AgreedProtocol(Of(1).self, other.self) == kProtocolMax);
+}
+
+TEST_CASE("a node before the previous release is told both ways to upgrade, whichever dials") {
+  Credentials old = Of(2);
+  old.self.protocol_min = 3;
+  old.self.protocol_max = kProtocolMin - 1;
+  const Outcome outcome = Shake(old, Of(1));
+  CHECK(outcome.failed_at == "hello");
+  CHECK(Mentions(outcome, "node 0000000000000002 runs a Holdfast before 0.5.0"));
+  CHECK(Mentions(outcome, "run 0.5.0 on all nodes until cluster_version is 7, or stop all nodes"));
+  CHECK(CheckPeer(Of(1).self, old.self).message() == outcome.status.message());
+  old.self.protocol_max = kProtocolMin;
+  CHECK(Shake(old, Of(1)).status.ok());
 }
 
 TEST_CASE("a copied data directory is told from the node itself") {
@@ -220,8 +233,6 @@ TEST_CASE("a copied data directory is told from the node itself") {
   CHECK(first.run() == 7);
   CHECK(d.self().run() == 7);
   CHECK(first.nonce != d.self().nonce);
-  first.protocol_max = kProtocolWithRun - 1;  // an older release's nonce is random all over
-  CHECK(first.run() == 0);
 }
 
 TEST_CASE("either side's rules count, with its own words") {

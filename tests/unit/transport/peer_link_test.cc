@@ -222,10 +222,12 @@ TEST_CASE("the handshake between nodes: who is refused, and what the dialer is t
     expected = "node 0000000000000001 answers where node 0000000000000003 was expected";
   }
   SUBCASE("another protocol") {
-    server.credentials.self.protocol_min = server.credentials.self.protocol_max = 9;
-    expected = "node 0000000000000002 speaks the protocol versions " +
-               std::to_string(kProtocolMin) + ".." + std::to_string(kProtocolMax) +
-               ", node 0000000000000001 9..9";
+    dialer.credentials.self.protocol_min = dialer.credentials.self.protocol_max = kProtocolMin - 1;
+    expected =
+        "refused by the peer: node 0000000000000002 runs a Holdfast before 0.5.0, which can't "
+        "share "
+        "a cluster with node 0000000000000001: run 0.5.0 on all nodes until cluster_version is 7, "
+        "or stop all nodes and upgrade them together";
   }
   SUBCASE("another data format") {
     server.credentials.self.data_format = 9;

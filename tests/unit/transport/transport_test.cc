@@ -151,9 +151,8 @@ TEST_CASE("large turns are cut into frames") {
 }
 
 // What this node sends to the other one: a large item, and then small ones.
-std::vector<PeerRecorder::Item> SendBehindLarge(uint16_t protocol) {
+std::vector<PeerRecorder::Item> SendBehindLarge() {
   Pair pair;
-  pair.b.credentials.self.protocol_max = protocol;
   pair.Start();
   Transport& a = *pair.a.transport;
   const auto message = [](raft::MessageKind kind, bool urgent) {
@@ -192,7 +191,7 @@ size_t PlaceOf(const std::vector<PeerRecorder::Item>& items, const std::string& 
 }
 
 TEST_CASE("small items overtake large ones, unless they have to keep their order") {
-  const std::vector<PeerRecorder::Item> items = SendBehindLarge(kProtocolMax);
+  const std::vector<PeerRecorder::Item> items = SendBehindLarge();
   // And the urgent heartbeat.
   CHECK(PlaceOf(items, "of another client") == 0);
   CHECK(PlaceOf(items, "reply") == 1);
@@ -211,14 +210,6 @@ TEST_CASE("small items overtake large ones, unless they have to keep their order
                                                           {1, raft::MessageKind::kAppend},
                                                           {0, raft::MessageKind::kAppend},
                                                           {0, raft::MessageKind::kHeartbeat}});
-}
-
-TEST_CASE("an older node gets large items whole, and everything in its order") {
-  const std::vector<PeerRecorder::Item> items = SendBehindLarge(kProtocolMin);
-  CHECK(PlaceOf(items, "head" + std::string(5'000'000, 'r')) == 3);
-  CHECK(PlaceOf(items, "cancel") == 4);
-  CHECK(PlaceOf(items, "of another client") == 5);
-  CHECK(PlaceOf(items, "reply") == 6);
 }
 
 TEST_CASE("a reader that is slow makes Send refuse, and loses nothing that was taken") {
@@ -544,10 +535,15 @@ TEST_CASE("links to nodes that can't read a new version are closed, and those sa
     return a.transport->Link(2) != nullptr && a.transport->Link(3) != nullptr;
   };
   REQUIRE(nodes.Until(both_up));
-  a.transport->CloseOlderThan(kProtocolMax - 1);
+  const auto close_older_than = [&a](uint16_t version) {
+    a.transport->CloseRefused([version](const Hello& peer) {
+      return peer.protocol_max < version ? TooOld(peer, version) : Status::Ok();
+    });
+  };
+  close_older_than(kProtocolMax - 1);
   nodes.RunFor(20);
   CHECK(a.recorder.downs.empty());
-  a.transport->CloseOlderThan(kProtocolMax);
+  close_older_than(kProtocolMax);
   REQUIRE(nodes.Until([&] { return !a.recorder.downs.empty(); }));
   REQUIRE(a.recorder.downs.size() == 1);
   CHECK(a.recorder.downs[0].find("install the one that the other nodes have") != std::string::npos);

@@ -47,13 +47,6 @@ struct TwoPartitions {
   Resolver first{&board, 0};
 };
 
-TEST_CASE("a store that has a record of terms gets the later ones, also without a part") {
-  TwoPartitions two;
-  CHECK_FALSE(two.first.MustStoreTerms());
-  REQUIRE(two.board.Restore(0, two.board.TermsOf(0).Encode(), 4, 1).ok());
-  CHECK(Resolver(&two.board, 0).MustStoreTerms());
-}
-
 TEST_CASE("an entry without parts is final") {
   TwoPartitions two;
   const auto verdict = two.first.Judge(5, 1, Payload({}));

@@ -22,7 +22,7 @@ import (
 )
 
 // Version is that of the server with which this package was released.
-const Version = "0.5.0"
+const Version = "0.6.0"
 
 const (
 	dialTimeout = time.Second

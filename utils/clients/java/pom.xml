@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>holdfast</groupId>
   <artifactId>holdfast</artifactId>
-  <version>0.5.0</version>
+  <version>0.6.0</version>
   <description>Locks, safe retries, job queues, sequences and histories on Holdfast</description>
   <licenses>
     <license>
