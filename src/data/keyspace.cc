@@ -271,17 +271,18 @@ void Keyspace::AddToTally(Database* database, const Object& object, int by) {
 }
 
 void Keyspace::SetMeta(Database* database, Object* object, const Meta& meta) {
-  if (object->blessed() != meta.blessed) {
-    const int change = meta.blessed ? 1 : -1;
-    const bool expires = object->heap_position != kNotInHeap && object->heap_position != kInSession;
-    Tally& tally = database->TallyOf(*object);
-    tally.blessed_keys += change;
-    if (MayBeEvicted(object->type()) && !object->in_history()) {
-      tally.kept_keys += change;
-      if (expires) tally.kept_expiries += change;
-    }
-  }
+  if (object->blessed() == meta.blessed && !object->may_have_fence()) return object->SetMeta(meta);
+  const bool expires = object->heap_position != kNotInHeap && object->heap_position != kInSession;
+  Tally& tally = database->TallyOf(*object);
+  const auto add_to_tally = [&](int by) {
+    if (object->blessed()) tally.blessed_keys += by;
+    if (object->may_be_evicted()) return;
+    tally.kept_keys += by;
+    if (expires) tally.kept_expiries += by;
+  };
+  add_to_tally(-1);
   object->SetMeta(meta);
+  add_to_tally(1);
 }
 
 void Keyspace::Discard(Object* object) {

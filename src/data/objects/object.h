@@ -132,7 +132,12 @@ class Object {
   // It is in the index of a history, and so neither evicted nor cold.
   bool in_history() const { return (flags_ & kInHistory) != 0; }
   void LeaveHistory() { flags_ = static_cast<uint8_t>(flags_ & ~kInHistory); }
-  bool may_be_evicted() const { return MayBeEvicted(type_) && !blessed() && !in_history(); }
+  // Without its fence, a key would accept old tokens again.
+  bool may_be_evicted() const {
+    return MayBeEvicted(type_) && !blessed() && !in_history() &&
+           !(may_have_fence() && fence() != 0);
+  }
+  bool may_have_fence() const { return (flags_ & kHasFence) != 0; }
   // Of its database's boundary, 0 or 1: see Database::boundary.
   size_t side() const { return (flags_ & kUpperSide) != 0 ? 1 : 0; }
   // Tallies and heaps have to follow.
