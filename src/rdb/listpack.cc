@@ -13,13 +13,33 @@ constexpr size_t kListpackHeader = 6;
 constexpr uint16_t kUnknownCount = UINT16_MAX;
 constexpr uint8_t kListpackEnd = 0xff;
 
-// How many bytes the backward length of an entry takes. Redis takes one more than needed for the
-// largest numbers of 14, 21 and 28 bits.
+// How many bytes the backward length of an entry takes. Most releases of Redis take one more than
+// needed for the largest numbers of 14, 21 and 28 bits.
 size_t BackwardBytes(size_t entry) {
   if (entry <= 127) return 1;
   size_t bytes = 2;
   for (size_t limit = (1 << 14) - 1; bytes < 5 && entry >= limit; limit = limit << 7 | 127) ++bytes;
   return bytes;
+}
+
+// Byte `i` of a backward length that takes `bytes`. They have seven bits each, the high ones first.
+// All but the first have the high bit, so that the number is read from its end.
+char BackwardByte(size_t entry, size_t bytes, size_t i) {
+  const auto bits = static_cast<uint8_t>(entry >> (7 * (bytes - 1 - i)) & 0x7f);
+  return static_cast<char>(i == 0 ? bits : bits | 0x80);
+}
+
+// False unless the entry's size follows. Some releases of Redis 8.8 and 8.10 take no more bytes
+// than needed, so the first one isn't 0 then.
+bool ReadBackwardLength(ByteReader* in, size_t entry) {
+  size_t bytes = BackwardBytes(entry);
+  if (BackwardByte(entry, bytes, 0) == 0 && !in->rest().starts_with('\0')) --bytes;
+  std::string_view backward;
+  if (!in->ReadBytes(bytes, &backward)) return false;
+  for (size_t i = 0; i < bytes; ++i) {
+    if (backward[i] != BackwardByte(entry, bytes, i)) return false;
+  }
+  return true;
 }
 
 // The low `bits` of `raw` as a signed number.
@@ -54,9 +74,8 @@ bool ListpackReader::Next(std::string_view* element) {
   if (first == kListpackEnd) {
     is_whole_ = in_.empty() && (told_ == kUnknownCount || told_ == count_);
   } else if (ReadEntry(first, element)) {
-    std::string_view backward;
     ++count_;
-    if (in_.ReadBytes(BackwardBytes(before - in_.rest().size()), &backward)) return true;
+    if (ReadBackwardLength(&in_, before - in_.rest().size())) return true;
   }
   in_ = ByteReader({});
   return false;
@@ -110,12 +129,7 @@ ListpackWriter::ListpackWriter() : bytes_(kListpackHeader, '\0') {}
 void ListpackWriter::EndElement(size_t begin) {
   const size_t size = bytes_.size() - begin;
   const size_t backward = BackwardBytes(size);
-  // Seven bits each, the high ones first; all but the first byte have the high bit, so that the
-  // number is read from its end.
-  for (size_t i = backward; i-- > 0;) {
-    const auto bits = static_cast<uint8_t>(size >> (7 * i) & 0x7f);
-    bytes_.push_back(static_cast<char>(i + 1 == backward ? bits : bits | 0x80));
-  }
+  for (size_t i = 0; i < backward; ++i) bytes_.push_back(BackwardByte(size, backward, i));
   ++count_;
 }
 

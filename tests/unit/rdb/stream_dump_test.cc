@@ -228,6 +228,25 @@ TEST_CASE("the length behind an element is as long as Redis makes it") {
   CHECK(overhead(2'097'146) == 4);
 }
 
+TEST_CASE("the shorter length of Redis 8.8 is read too, and a wrong one is refused") {
+  for (const size_t size : {16'378, 2'097'146}) {
+    const std::vector<std::string> expected = {std::string(size, 'x'), "z", "last"};
+    ListpackWriter writer;
+    for (const std::string& element : expected) writer.Add(std::string_view(element));
+    std::string bytes = writer.Finish();
+    const size_t backward = 6 + 5 + size;
+    bytes.replace(backward, 2, "\x7f");
+    std::string total;
+    AppendFixed32(&total, static_cast<uint32_t>(bytes.size()));
+    bytes.replace(0, total.size(), total);
+    std::vector<std::string> read;
+    CHECK(ReadListpack(bytes, Into(&read)));
+    CHECK(read == expected);
+    bytes[backward] = '\x7e';
+    CHECK_FALSE(ReadListpack(bytes, Into(&read)));
+  }
+}
+
 // A stream without entries whose group has two pending ones, in the forms of 7.2, 8.6 and 8.8.
 TEST_CASE("streams of later versions: a consumer that never read, and entries that nobody has") {
   const auto raw_id = [](uint64_t ms) {
