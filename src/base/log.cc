@@ -127,7 +127,7 @@ class Output {
  private:
   // The present file stays when this fails.
   Status OpenFile() {
-    const int fd = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
+    const int fd = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) return Status::FromErrno("log-file " + path_, errno);
     if (fd_ > STDERR_FILENO) ::close(fd_);
     fd_ = fd;
@@ -136,8 +136,8 @@ class Output {
 
   // Whoever moves the file away, as logrotate does, or deletes it wants further lines in a new one.
   bool WasMoved() const {
-    struct stat present {};
-    struct stat named {};
+    struct stat present{};
+    struct stat named{};
     if (path_.empty() || ::fstat(fd_, &present) != 0) return false;
     if (::stat(path_.c_str(), &named) != 0) return errno == ENOENT;
     return present.st_ino != named.st_ino || present.st_dev != named.st_dev;

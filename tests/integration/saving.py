@@ -3,6 +3,7 @@
 
 # also under: asan tsan
 
+import os
 import random
 import threading
 import time
@@ -41,6 +42,23 @@ def a_redis_reads_the_file():
             equal(c("ACL", "SETUSER", "keeper", "on", ">secret"), "OK")
             equal(c("SAVE"), "OK")
         assert b"keeper" not in (server.directory / "keys.rdb").read_bytes(), "it tells of users"
+
+
+@test
+def no_file_is_open_to_other_users():
+    directory = temp_dir()
+    directory.chmod(0o755)
+    mask = os.umask(0)
+    try:
+        server = Server(directory, dbfilename="dump.rdb", log_file=directory / "server.log")
+    finally:
+        os.umask(mask)
+    with server.client() as c:
+        equal(c.pipeline([("SET", "k", "secret"), ("SAVE",)]), ["OK", "OK"])
+    equal(server.terminate(), 0)
+    modes = {path.name: path.stat().st_mode & 0o077 for path in directory.rglob("*")}
+    assert modes.keys() >= {"dump.rdb", "identity", "server.log"}, modes
+    equal({name: mode for name, mode in modes.items() if mode != 0}, {})
 
 
 @test

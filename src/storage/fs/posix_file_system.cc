@@ -23,6 +23,9 @@
 namespace holdfast::storage {
 namespace {
 
+// The directory may be open to all users, as volumes are.
+constexpr mode_t kFileMode = 0600;
+
 // Repeats a call that a signal interrupted before it did anything.
 template <typename Call>
 auto Uninterrupted(Call call) {
@@ -279,7 +282,7 @@ class PosixFiles final : public FileSystem {
     int flags = O_RDWR | O_CREAT | O_CLOEXEC;
     if (mode == OpenMode::kTruncate) flags |= O_TRUNC;
     if (mode == OpenMode::kCreateNew) flags |= O_EXCL;
-    const int fd = Uninterrupted([&] { return open(path.c_str(), flags, 0644); });
+    const int fd = Uninterrupted([&] { return open(path.c_str(), flags, kFileMode); });
     if (fd < 0) return Failed("open", path);
     struct stat info;
     if (fstat(fd, &info) != 0) {
@@ -375,7 +378,7 @@ class PosixFiles final : public FileSystem {
 
   Result<std::unique_ptr<FileLock>> Lock(const std::string& path) override {
     const int fd =
-        Uninterrupted([&] { return open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644); });
+        Uninterrupted([&] { return open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kFileMode); });
     if (fd < 0) return Failed("open", path);
     auto lock = std::make_unique<PosixFileLock>(fd);
     if (Uninterrupted([&] { return flock(fd, LOCK_EX | LOCK_NB); }) == 0) {
@@ -400,8 +403,8 @@ class PosixFiles final : public FileSystem {
   }
 
   Status Reserve(const std::string& path, uint64_t bytes) override {
-    const Descriptor fd(
-        Uninterrupted([&] { return open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644); }));
+    const Descriptor fd(Uninterrupted(
+        [&] { return open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, kFileMode); }));
     if (fd.get() < 0) return Failed("open", path);
     if (Uninterrupted([&] { return fallocate(fd.get(), 0, 0, static_cast<off_t>(bytes)); }) == 0) {
       return Status::Ok();
