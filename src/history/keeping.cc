@@ -1,13 +1,10 @@
 #include "history/keeping.h"
 
-#include <absl/strings/escaping.h>
-
 #include <ranges>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "base/log.h"
 #include "base/numbers.h"
 #include "data/history/history.h"
 #include "data/table.h"
@@ -155,13 +152,11 @@ void Keepings::Keep(engine::SessionContext& ctx) {
   if (ctx.args[2].size() > data::kMaxHistoryPrefix) {
     return ctx.Error("ERR the prefix of a history has at most 1024 bytes");
   }
-  Wish wish{ctx.client.db, std::string(ctx.args[2]), static_cast<uint64_t>(ms), bytes};
-  if (wish.prefix.find('*') != std::string::npos) {
-    LogAlike(LogLevel::kWarning, "history-star",
-             "HISTORY KEEP {}: the star is no pattern, so this covers only keys with a star in "
-             "their names. For all keys that begin with a prefix, leave it out",
-             absl::CHexEscape(wish.prefix));
+  if (ctx.args[2].contains('*')) {
+    return ctx.Error(
+        "ERR the prefix of a history is no pattern: give only what stands before the star");
   }
+  Wish wish{ctx.client.db, std::string(ctx.args[2]), static_cast<uint64_t>(ms), bytes};
   const uint32_t number = KeySlot(wish.prefix) % core_->engine().cores();
   const engine::ReplyAddress address = ctx.Defer();
   // Not from inside the client's request.

@@ -252,14 +252,14 @@ def a_keep_that_runs_out_of_memory_on_its_way_leaves_nothing():
 
 
 @test
-def a_star_in_a_prefix_is_no_pattern_and_the_log_says_so():
-    server = Server()
-    with server.client() as c:
-        equal([c("HISTORY", "KEEP", "plain:", HOUR), c("HISTORY", "KEEP", "cfg:*", HOUR)], ["OK", "OK"])
+def a_star_in_a_prefix_is_refused():
+    with Server().client() as c:
+        for prefix in ("cfg:*", "*", "cfg:*:name"):
+            assert "no pattern" in c.error("HISTORY", "KEEP", prefix, HOUR)
+        equal(c("HISTORY", "LIST"), [])
+        equal(c("HISTORY", "KEEP", "cfg:", HOUR), "OK")
         c("MSET", "cfg:a", 1, "cfg:*b", 2)
         equal([key[0] for key in c("RANGE", "cfg:*")[2]], [b"cfg:*b"])
-        wait_for("the warning", lambda: "HISTORY KEEP cfg:*: the star is no pattern" in server.log_text(), 2)
-        assert "plain:" not in server.log_text()
 
 
 @test
