@@ -18,4 +18,8 @@ inline constexpr uint16_t kProtocolMax = 8;
 // The release whose kProtocolMax is kProtocolMin.
 inline constexpr std::string_view kPreviousRelease = "0.5.0";
 
+// All of Valkey's libraries get its dialect. Leaders of 0.5.0 would read their parts of a search in
+// another one.
+inline constexpr uint16_t kProtocolWithValkeysDialect = 8;
+
 }  // namespace holdfast

@@ -93,7 +93,6 @@ def what_glide_could_read_before_stays():
     for request in requests:
         equal(glide(*request), other(*request), str(request))
     equal(glide.error("EVAL", script, 0, "FT.INFO", "none"), "Unknown index name")
-    equal(found(greet(server, "GlidePy", resp=2), EITHER), "2")
 
 
 @test
@@ -101,10 +100,22 @@ def other_libraries_keep_maps_and_dialect_1():
     server = Server(partitions=4)
     fill(server)
     c = greet(server, "GlidePy")
-    for library in ("redis-py", "valkey-py", "my-glide", ""):
+    for library in ("redis-py", "my-glide", ""):
         c("CLIENT", "SETINFO", "LIB-NAME", library)
         equal((c("FT.SEARCH", "i", EITHER)["total_results"], c("FT.INFO", "i")["num_docs"]), (1, 4), library)
         assert type(c("FT._LIST")) is not list, library
+
+
+@test
+def all_of_valkeys_libraries_have_dialect_2():
+    server = Server(partitions=4)
+    plain = fill(server)
+    in_dialect_2 = found(plain, EITHER, "DIALECT", 2)
+    assert in_dialect_2 != found(plain, EITHER)
+    for library in ("valkey-py", "GlidePy"):
+        c = greet(server, library, resp=2)
+        equal((found(c, EITHER), found(c, EITHER, "DIALECT", 1)), (in_dialect_2, found(plain, EITHER)), library)
+    equal(greet(server, "valkey-py")("FT.SEARCH", "i", EITHER)["total_results"], len(in_dialect_2))
 
 
 @test

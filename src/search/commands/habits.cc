@@ -1,5 +1,6 @@
 #include "search/commands/habits.h"
 
+#include "base/protocol.h"
 #include "engine/client/client_request.h"
 #include "engine/core.h"
 #include "partition/context.h"
@@ -16,7 +17,9 @@ Habits HabitsAt(const engine::PartitionHost& node, const engine::Caller& caller)
   if (caller.library == engine::LibraryKind::kOther || caller.in_script) return habits;
   habits.is_for_valkey = true;
   habits.needs_arrays = caller.library == engine::LibraryKind::kGlide && caller.protocol == 3;
-  if (habits.needs_arrays) habits.dialect = kValkeysDialect;
+  if (habits.needs_arrays || node.AllRead(kProtocolWithValkeysDialect)) {
+    habits.dialect = kValkeysDialect;
+  }
   return habits;
 }
 
