@@ -13,7 +13,7 @@ const { another, binary, ended, equal, fails, flushAll, ioredisOptions, isTrue, 
 const { otherPort, port, restart, run, waitFor, withAcl, words } = require('./common');
 
 const library = path.join(__dirname, '../../utils/clients/node');
-const { ChangeLog, ChangesLost, Client, HoldfastError, LockLost, LockTaken, NotDone, Unknown } = require(library);
+const { ChangeLog, ChangesLost, Client, History, HoldfastError, LockLost, LockTaken, NotDone, Unknown } = require(library);
 
 const LONG_MS = 60000; // longer than any pause of a slow machine
 const [PROCESSES, ROUNDS, COUNTERS] = [3, 40, 5];
@@ -57,6 +57,11 @@ async function requests(client) {
   equal([await client.plain('EXISTS', 'never'), await client.plain('GET', 'n')], [0, '5']);
   await fails(client.call('SET', 'never', undefined), /^SET: undefined is neither/);
   await fails(client.call('SET', 'never', 1, { EX: 60 }), /^call has no option 'EX'/);
+  await fails(client.transaction([['SET', 'never', 1]], { ifRevision: { never: 17 } }), /^transaction has no option 'ifRevision'/);
+  await fails(new ChangeLog(client, 'log').set('never', 1, { onse: 'id' }), /has no option 'onse'/);
+  await fails(client.lock('never', { lease: 100 }), /^lock has no option 'lease'/);
+  await fails(new History(client, 'never').page(1, { rev: 1 }), /^page has no option 'rev'/);
+  equal(await client.plain('EXISTS', 'never'), 0);
   await fails(client.call('RPUSH', 'never', 'a', new Date()), /is neither a text/);
   equal([await client.call('SET', 'array', new Uint8Array([65, 66]).subarray(1)), await client.plain('GET', 'array')], ['OK', 'B']);
   await fails(client.plain('MULTI'), /^MULTI needs a connection of your own$/);

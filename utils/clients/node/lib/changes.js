@@ -1,6 +1,7 @@
 // Keys whose changes are read by others, each one and in order.
 'use strict';
 
+const { checkedOptions } = require('./commands');
 const { ChangesLost } = require('./errors');
 
 const START = '0-0';
@@ -16,7 +17,8 @@ class ChangeLog {
   #client;
   #keep;
 
-  constructor(client, name, { keep = 100000 } = {}) {
+  constructor(client, name, options = {}) {
+    const { keep = 100000 } = checkedOptions('ChangeLog', options, ['keep']);
     this.name = name;
     this.#client = client;
     this.#keep = keep;
@@ -42,7 +44,8 @@ class ChangeLog {
   }
 
   // The changes behind an id, then those that come; ends after `waitMs` without one.
-  async *read(since = START, { waitMs } = {}) {
+  async *read(since = START, options = {}) {
+    const { waitMs } = checkedOptions('read', options, ['waitMs']);
     const sliceMs = Math.max(Math.ceil(waitMs ?? SLICE_MS), 1);
     const read = ['XREAD', 'COUNT', AT_ONCE, 'BLOCK', sliceMs, 'STREAMS', this.name];
     for (;;) {

@@ -5,7 +5,7 @@ const { randomUUID } = require('crypto');
 const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
-const { GUARDED, checked, split } = require('./commands');
+const { GUARDED, checked, checkedOptions, split } = require('./commands');
 const { Changed, CommandFailed, HoldfastError, NotDone, Unknown, isRefusal } = require('./errors');
 const { acquire, holder } = require('./locks');
 const { Node } = require('./node');
@@ -79,7 +79,7 @@ class Client {
 
   // The same behind commands of this library, whose replies the caller doesn't get.
   async [GUARDED](first, commands, options = {}, isUrgent = false) {
-    const { buffers, ifRevisions = {} } = options;
+    const { buffers, ifRevisions = {} } = checkedOptions('transaction', options, ['ifRevisions', ...ONCE_OPTIONS]);
     const pairs = ifRevisions instanceof Map ? [...ifRevisions] : Object.entries(ifRevisions);
     const all = [...(pairs.length > 0 ? [['IFREV', ...pairs.flat()]] : []), ...first, ...commands].map(checked);
     const send = (connection, prefix) => connection.transaction(prefix.length > 0 ? [prefix, ...all] : all, buffers);

@@ -30,16 +30,16 @@ function checked(command) {
 }
 
 // `known`: the names of the options of the function `what`.
-function checkedOptions(what, options, known) {
+function checkedOptions(what, options, known, hint = '') {
   const unknown = Object.keys(options).find((name) => !known.includes(name) && options[name] !== undefined);
   if (unknown === undefined) return options;
-  throw new TypeError(`${what} has no option '${unknown}', only ${known.join(', ')}; a command's own options are words`);
+  throw new TypeError(`${what} has no option '${unknown}', only ${known.join(', ')}${hint}`);
 }
 
 // A command, and the options that may follow it.
 function split(what, request, known) {
   if (!isPlainObject(request.at(-1))) return [checked(request), {}];
-  return [checked(request.slice(0, -1)), checkedOptions(what, request.at(-1), known)];
+  return [checked(request.slice(0, -1)), checkedOptions(what, request.at(-1), known, "; a command's own options are words")];
 }
 
 module.exports = { GUARDED, checked, checkedOptions, split };

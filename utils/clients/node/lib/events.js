@@ -4,6 +4,7 @@
 const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
+const { checkedOptions } = require('./commands');
 const { Gone, HoldfastError, NotDone } = require('./errors');
 const { History, READ, startOf, updatesOf } = require('./history');
 const { isUtf8 } = require('./names');
@@ -54,6 +55,7 @@ class HttpHistory {
   #urls;
 
   constructor(urls, prefix, options = {}) {
+    checkedOptions('HttpHistory', options, ['token', 'db', 'pageSize', 'buffers', 'timeoutMs', 'silentMs']);
     const list = Array.isArray(urls) ? urls : urls.split(/[\s,]+/).filter(Boolean);
     if (list.length === 0) throw new TypeError('no node is given');
     this.prefix = prefix;
@@ -64,7 +66,8 @@ class HttpHistory {
   }
 
   // As History.follow.
-  async *follow(after = null, { since, previous = false, signal } = {}) {
+  async *follow(after = null, options = {}) {
+    const { since, previous = false, signal } = checkedOptions('follow', options, ['since', 'previous', 'signal']);
     let cursor = startOf(after, since);
     let deadline = performance.now() + this.#options.timeoutMs; // until a node has answered
     let pauseMs = FIRST_PAUSE_MS;

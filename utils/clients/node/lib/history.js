@@ -4,11 +4,13 @@
 const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
+const { checkedOptions } = require('./commands');
 const { Gone, NotDone, Unknown } = require('./errors');
 const { nameBytes, nameText } = require('./names');
 
 // A node that is cut off says so only when a wait is over, so each one is short.
 const LONGEST_WAIT_MS = 1000;
+const RANGE_OPTIONS = ['start', 'end', 'revision'];
 const PAUSE_MS = 100; // after a call that no node has answered
 const NO_PAST = /^ERR this history keeps only the order of names/;
 // For those in this library that keep a cursor themselves.
@@ -78,14 +80,16 @@ class History {
   #client;
   #pageSize;
 
-  constructor(client, prefix, { pageSize = 1000, buffers = false } = {}) {
+  constructor(client, prefix, options = {}) {
+    const { pageSize = 1000, buffers = false } = checkedOptions('History', options, ['pageSize', 'buffers']);
     this.prefix = prefix;
     this.#buffers = buffers;
     this.#client = client;
     this.#pageSize = pageSize;
   }
 
-  async keep(ms, { mostBytes } = {}) {
+  async keep(ms, options = {}) {
+    const { mostBytes } = checkedOptions('keep', options, ['mostBytes']);
     await this.#client.plain('HISTORY', 'KEEP', this.prefix, ms, given({ BYTES: mostBytes }));
   }
 
@@ -93,7 +97,8 @@ class History {
     return Number(await this.#client.plain('REVISION', this.prefix));
   }
 
-  async page(limit, { start, end, revision } = {}) {
+  async page(limit, options = {}) {
+    const { start, end, revision } = checkedOptions('page', options, RANGE_OPTIONS);
     if (!(limit >= 1)) throw new TypeError('a page has at least one key');
     const [from, to] = [start, end].map((name) => (typeof name === 'string' ? nameBytes(name) : name));
     const [newest, , keys] = await this.#ask('RANGE', given({ FROM: from, TO: to, LIMIT: limit + 1, REV: revision }));
@@ -104,11 +109,13 @@ class History {
 
   // All pages, as of one moment; at least one. Of a history without a past, each is as of its own moment.
   pages(options = {}) {
+    checkedOptions('pages', options, RANGE_OPTIONS);
     return this.#pages(options, (options.revision ?? null) !== null);
   }
 
   // What has changed behind a revision until now, or Gone. Without one: all that is kept.
-  async *changes(after = null, { previous } = {}) {
+  async *changes(after = null, options = {}) {
+    const { previous } = checkedOptions('changes', options, ['previous']);
     const newest = await this.revision();
     // Whether a cursor above the newest revision is of another history is for the server to say.
     for (let cursor = after ?? 0, isOver = cursor === newest; !isOver; ) {
@@ -128,7 +135,8 @@ class History {
   }
 
   // All keys as a `reset`, then each change once and in order, whatever becomes of nodes.
-  follow(after = null, { since, ...options } = {}) {
+  follow(after = null, options = {}) {
+    const { since } = checkedOptions('follow', options, ['since', 'previous', 'waitMs', 'signal']);
     const start = startOf(after, since);
     if (after !== 'now') return this.#follow(start, options);
     // It is asked for at once, and not when the loop begins.
@@ -222,7 +230,8 @@ class Cache {
     return (await this.getMany([key], options))[0];
   }
 
-  async getMany(keys, { maxAgeMs = 0 } = {}) {
+  async getMany(keys, options = {}) {
+    const { maxAgeMs = 0 } = checkedOptions('get', options, ['maxAgeMs']);
     const { prefix } = this.#history;
     if (!keys.every((key) => key.startsWith(prefix))) {
       throw new TypeError(`this cache has only keys that begin with '${prefix}'`);

@@ -4,7 +4,7 @@
 const { randomUUID } = require('crypto');
 const { performance } = require('perf_hooks');
 
-const { GUARDED } = require('./commands');
+const { GUARDED, checkedOptions } = require('./commands');
 const { HoldfastError, LockLost, LockTaken, Unknown, isRefusal } = require('./errors');
 const { after } = require('./node');
 
@@ -107,6 +107,7 @@ class Held {
 }
 
 async function acquire(client, name, options) {
+  checkedOptions('lock', options, ['leaseMs', 'waitMs', 'shared', 'limit', 'identity', 'signal']);
   const { leaseMs = 10000, waitMs = 3600000, shared = false, limit = 1, identity = '', signal } = options;
   // A new one each time: who holds a lock already would get it again.
   const owner = `${identity}/${randomUUID()}`;
