@@ -255,8 +255,8 @@ wal-segment-bytes: 64mb
 disk-reserve-bytes: 256mb
 
 # A snapshot file in the data directory, as Redis writes it, which SAVE and BGSAVE replace; empty:
-# none, or dump.rdb if save is set. No write depends on it. (CONFIG SET)
-dbfilename: ""
+# dump.rdb. No write depends on it. (CONFIG SET)
+dbfilename: dump.rdb
 
 # Writes the snapshot file after so many seconds with at least so many changes. Several pairs are
 # possible, as in 3600 1 300 100. (seconds changes; CONFIG SET)

@@ -56,7 +56,7 @@ void Shutdown(SessionContext& ctx) {
     return;
   }
   // There is no reply; the connection ends.
-  if (save && !ctx.core.config().SnapshotName().empty()) {
+  if (save) {
     return SaveThen(ctx, [](Deferred& deferred) {
       if (engine::Client* client = deferred.client()) client->Close("the server is shutting down");
       ServicesOf(deferred.home()).process.RequestShutdown();

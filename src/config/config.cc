@@ -160,9 +160,7 @@ uint32_t Config::NewPartitions() const {
   return CoreCount() <= kCoresOfOne ? 1 : static_cast<uint32_t>(std::min(CoreCount(), kMost));
 }
 
-std::string Config::SnapshotName() const {
-  return dbfilename.empty() && !save.empty() ? "dump.rdb" : dbfilename;
-}
+std::string Config::SnapshotName() const { return dbfilename.empty() ? "dump.rdb" : dbfilename; }
 
 uint32_t Config::MemoryDatabases() const {
   return all_databases_in_memory ? static_cast<uint32_t>((uint64_t{1} << databases) - 1)

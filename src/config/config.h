@@ -288,7 +288,7 @@ struct Config {
   int64_t CoreCount() const;
   // `partitions`, with 0 resolved, for a data directory that is made now.
   uint32_t NewPartitions() const;
-  // The file that SAVE writes into the data directory; empty: none.
+  // The file that SAVE writes into the data directory.
   std::string SnapshotName() const;
   // maxmemory_clients in bytes, with a percentage resolved; 0: no limit.
   uint64_t MaxmemoryClientsBytes() const;

@@ -377,7 +377,7 @@ Status SetDbfilename(Config* config, std::string_view value) {
   return Status::Ok();
 }
 
-std::string GetDbfilename(const Config& config) { return config.dbfilename; }
+std::string GetDbfilename(const Config& config) { return config.SnapshotName(); }
 
 Status SetSave(Config* config, std::string_view value) {
   const std::vector<std::string_view> words = SplitWords(value);

@@ -335,9 +335,10 @@ constexpr Option kOptions[] = {
                 "commands that need room are refused. Half of it, at most 128mb, is kept in the "
                 "file `ballast` of the data directory, for a disk that others have filled.",
      .field = &Config::disk_reserve_bytes},
-    {.section = kData, .name = "dbfilename", .type = OptionType::kSpecial, .default_value = "",
+    {.section = kData, .name = "dbfilename", .type = OptionType::kSpecial,
+     .default_value = "dump.rdb",
      .meaning = "A snapshot file in the data directory, as Redis writes it, which SAVE and BGSAVE "
-                "replace; empty: none, or dump.rdb if save is set. No write depends on it.",
+                "replace; empty: dump.rdb. No write depends on it.",
      .flags = kRuntime, .field = SpecialField{SetDbfilename, GetDbfilename}},
     {.section = kData, .name = "save", .type = OptionType::kSpecial, .default_value = "",
      .unit = "seconds changes",

@@ -87,7 +87,6 @@ SnapshotFile::SnapshotFile(engine::Engine* engine)
       self_(std::make_unique<engine::InternalClient>(core_)) {
   // A server that was killed may have left half a file.
   const std::string name = core_->config().SnapshotName();
-  if (name.empty()) return;
   (void)storage::PosixFileSystem()->Remove(engine_->directory() + "/" + name + kUnfinished);
 }
 

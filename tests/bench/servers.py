@@ -185,7 +185,7 @@ class Server:
 
     def write_out(self):
         """What was prepared costs nothing later: Redis has it in its log, Holdfast also in LevelDB."""
-        if self.kind == "holdfast" and not self.command(b"SAVE").startswith(b"+OK"):
+        if self.kind == "holdfast" and not self.command(b"DEBUG", b"RELOAD").startswith(b"+OK"):
             raise SystemExit("holdfast: SAVE failed")
 
     def writes_behind(self):

@@ -409,7 +409,7 @@ def secrets_are_nowhere():
                 seen[-1] = seen[-1].encode()
         shown = [b"".join(seen), repr(c("SLOWLOG", "GET", -1)).encode()]
         shown.append(repr([c("INFO", "everything"), c("ACL", "LOG"), c("ACL", "LIST"), c("CLIENT", "LIST")]).encode())
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         for text in shown:
             assert SECRET.encode() not in text, text
         assert b"(redacted)" in shown[1], shown[1]
@@ -702,7 +702,7 @@ def scripts_wait_for_users_only():
         c("CONFIG", "SET", "maxmemory-samples", "7")
     wait_for("it is there, too", lambda: other.client().config("maxmemory-samples") == "7")
     with other.client() as c:
-        c("SAVE")
+        c("DEBUG", "RELOAD")
     other.restart()
     wait_for("it votes again", lambda: voters(other, 3))
     wait_for("the leader stays", lambda: leader_of(nodes) is leader)
@@ -921,7 +921,7 @@ def a_new_node_lets_nobody_in_before_it_knows_the_users():
     with nodes[0].client() as c:
         c("FUNCTION", "LOAD", f"#!lua name=large\nredis.register_function('f', function() end) --{os.urandom(1 << 20).hex()}")
         c("ACL", "SETUSER", "default", "resetpass", ">pw")
-        c("SAVE")
+        c("DEBUG", "RELOAD")
     new = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", join=f"127.0.0.1:{nodes[0].options['cluster_port']}")
     new.launch()
     # Before it has the users, whose snapshot takes two seconds.
@@ -964,7 +964,7 @@ def waits_for_the_new_password(set_password) -> None:
     first, *rest = nodes = cluster(3, flush_interval_ms=600_000)
     with first.client() as c:
         set_password(c, "old")
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         set_password(c, "new")
     for each in nodes:
         each.kill()

@@ -125,7 +125,7 @@ def receipts_outlive_the_next_start():
         equal(c("ONCE", "id", "PX", 3_600_000, "INCR", "counter"), 1)
         # One whose time is over has others deleted, too, whose time seems to be.
         wait_for("one is forgotten", lambda: c("ONCE", "short", "PX", 1, "INCR", "others") > 1)
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
     restored.restart()
     with restored.client() as c:
         equal(c("ONCE", "id", "PX", 3_600_000, "INCR", "counter"), 1)
@@ -495,7 +495,7 @@ def a_backup_waits_for_a_script_and_holds_up_no_store():
         busy.send("EVAL", "while true do end", 0)
         wait_for("the script keeps others waiting", lambda: str(c.ask("GET", "k")).startswith("BUSY"))
         backup.send("BACKUP", "TO", "monday")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
         equal(c("SCRIPT", "KILL"), "OK")
         equal(backup.read(), "OK")
 
@@ -506,7 +506,7 @@ def what_was_flushed_is_not_in_a_backup():
     with server.client() as c:
         for first in range(0, 50_000, 1000):
             c("MSET", *(word for i in range(first, first + 1000) for word in (f"key:{i}", "forget me")))
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
         c("FLUSHALL")
         c("SET", "k", "v")
         equal(c("BACKUP", "TO", "monday"), "OK")
@@ -523,7 +523,7 @@ def a_full_disk():
     with disk.server.client() as c:
         for i in range(90):
             c("SET", f"k{i}", random.randbytes(MIB))
-        equal(c("SAVE"), "OK")  # the stores have their room
+        equal(c("DEBUG", "RELOAD"), "OK")  # the stores have their room
     disk.restart()  # so that the server knows their size
     with disk.server.client() as c:
         # Writes need the reserve and room to compact the store, 154 MiB. The backup would leave 115.

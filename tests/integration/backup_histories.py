@@ -128,7 +128,7 @@ def since_at_a_deposed_leader_that_got_a_snapshot():
         for _ in range(5):
             equal(c("SET", "large", "x" * 5_000_000), "OK")
         c("DEL", "large")
-        c("SAVE")
+        c("DEBUG", "RELOAD")
     old.start()
     wait_for("it has a snapshot", lambda: "partition 0: its state is the snapshot" in old.log_text())
     write(leader_of(nodes), "last", 3)
@@ -221,7 +221,7 @@ def a_learner_that_waits_for_its_snapshot_does_not_vouch_for_the_log():
         for i in range(30):
             c("SET", i, os.urandom(500_000))
         c("SET", "k", "old")
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         second = node(first, log_archive_dir=archive, **ARCHIVE)
         wait_for("it learns", lambda: raft(first)["learners"] == "1")
         base = take(first)
@@ -249,7 +249,7 @@ def nor_does_a_voter_that_lags_in_one_partition():
         late.terminate()
         for i in range(40):
             c("SET", i, os.urandom(500_000))
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         time.sleep(1)  # times are compared to the second
         c("SET", "k", "new")
     until, since = moment(), time.time()
@@ -280,7 +280,7 @@ def a_backup_of_a_node_that_was_recovered_with_a_history_in_one_partition():
             c("SET", key_of(0, 2), os.urandom(500_000))
         c("DEL", key_of(0, 2))
         c("HISTORY", "KEEP", "h:", 3_600_000)
-        c("SAVE")
+        c("DEBUG", "RELOAD")
     late.start()
     wait_for("it has one snapshot", lambda: raft(late)["applied"] == raft(leader)["applied"])
     for each in nodes:

@@ -119,7 +119,7 @@ def what_changed_since_leaves_out_what_a_file_of_the_log_held_before():
     with server.client() as c:
         for _ in range(20):
             c("SET", "k", "gone" * 2500)
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         # The last of these begins a segment, in the file of one that was removed.
         for size in (60_000, 10_000):
             c("SET", "k", "x" * size)
@@ -217,7 +217,7 @@ def the_log_is_gone():
 
         def is_removed() -> bool:
             c("SET", "k", os.urandom(10_000))
-            c("SAVE")
+            c("DEBUG", "RELOAD")
             return not first.exists()
 
         wait_for("the log is removed", is_removed)

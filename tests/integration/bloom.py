@@ -248,7 +248,7 @@ def a_large_filter_logs_little_and_lets_others_run():
     c, other, items = server.client(), server.client(), range(30_000)
     for key in ("k", "piecewise"):
         c("BF.RESERVE", key, 1e-30, 100_000)
-    c("SAVE")
+    c("DEBUG", "RELOAD")
     equal(c.pipeline([("BF.ADD", "k", item) for item in items[:200]]), [1] * 200)
     assert 0 < int(c.info("holdfast")["persister_pending_bytes"]) < 200 * 100, c.info("holdfast")
     c.send("BF.MADD", "k", *items)
@@ -316,7 +316,7 @@ def a_new_node_gets_filters():
     first = node(partitions=1)
     wait_for("it leads", lambda: voters(first, 1))
     filters = Filters(first.client())
-    first.client()("SAVE")
+    first.client()("DEBUG", "RELOAD")
     second = node(first, partitions=1)
     wait_for("it votes", lambda: voters(first, 2))
     lead_all(second, 1)

@@ -99,7 +99,7 @@ def an_id_that_was_used_again_has_its_last_reply_behind_a_restore():
     again = ("ONCE", "id", "PX", 8000, "INCR", "k")
     with leader.client() as c, follower.client() as f:
         equal((c(*again), c("ONCE", "longer", "PX", 15_000, "INCR", "x")), (1, 1))
-        equal(f.pipeline([("READONLY",), ("GET", "x"), ("SAVE",)]), ["OK", b"1", "OK"])
+        equal(f.pipeline([("READONLY",), ("GET", "x"), ("DEBUG", "RELOAD")]), ["OK", b"1", "OK"])
         both = int(c.info("memory")["once_memory"])
     time.sleep(4)  # what the follower forgets to have passed
     follower.kill()

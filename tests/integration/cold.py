@@ -696,7 +696,7 @@ def no_partition_gives_up_its_values_for_all():
     with server.client() as c:
         tags = ("b", "a")  # of the first and the second half of the slots
         c.pipeline([("SET", f"{{{tag}}}{i}", "x" * 1000) for tag in tags for i in range(10_000)])
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         while (before := cold_keys(c)) < 8000:
             c("CONFIG", "SET", "resident-memory", int(c.info("memory")["used_memory"]) - 100_000)
             wait_cold(c, before + 1)

@@ -61,7 +61,7 @@ def P43_others_fill_the_disk():
     with disk.server.client() as c:
         for i in range(0, 2000, 50):
             c.pipeline([("SET", f"k{k}", random.randbytes(10_000)) for k in range(i, i + 50)])
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         ballast = disk.server.directory / "ballast"
     left = 2000
     for _ in range(3):
@@ -479,7 +479,7 @@ def a_disk_that_hangs_keeps_no_server_alive():
     with server.client() as c:
         equal(c("SET", "k", "v"), "OK")
         stall.touch()
-        c.send("SAVE")
+        c.send("DEBUG", "RELOAD")
         equal(server.terminate(), 1)
     assert "disk of the data directory doesn't answer" in server.log_text()
     with server.start().client() as c:

@@ -106,7 +106,7 @@ def E15271_E18055_E20221_E20271_watches_go_on_over_two_snapshots_and_defragment(
                     written.append(etcd.put("a"))
                     for _ in range(40):
                         c("SET", "filler", "x" * (1 << 20))
-                    c("SAVE")
+                    c("DEBUG", "RELOAD")
                     wait_for("the log is short", lambda: int(raft(leader)["log_bytes"]) < 17 << 20, 60)
                 wait_for("it has a snapshot", lambda installed=installed: away.log_text().count(INSTALLED) > installed, 60)
         written += [until_done(lambda: etcd.put("a")) for _ in range(2)]
@@ -141,7 +141,7 @@ def E17780_a_deletion_that_is_compacted_keeps_its_revision_over_a_crash():
         etcd("kv/compaction", revision=last, physical=True)
         if is_saved:
             with server.client() as c:
-                c("SAVE")
+                c("DEBUG", "RELOAD")
         server.kill()
         etcd = etcd_of(server.start())
         with etcd.watch(key="a", start_revision=last) as watch:

@@ -90,7 +90,7 @@ def pages_and_counts_of_the_past_cost_little_more_than_those_of_now():
 
     def cost(work) -> float:
         with server.client() as c:
-            c("SAVE")
+            c("DEBUG", "RELOAD")
         return cpu_of(server, work)
 
     def pages():

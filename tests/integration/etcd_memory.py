@@ -152,7 +152,7 @@ def a_compaction_holds_when_its_key_is_not_in_memory():
     before, compacted, last = (etcd.put("k", value) for value in "abc")
     etcd("kv/compaction", revision=compacted)
     with server.client() as c:
-        c("SAVE")
+        c("DEBUG", "RELOAD")
     server.kill()
     server.start()
     etcd = etcd_of(server)

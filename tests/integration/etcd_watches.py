@@ -26,7 +26,7 @@ def a_watch_begins_at_the_present_revision_however_old_that_is():
     with server.client() as c:
         for prefix in ("{own}:", "{plain}:"):
             c.pipeline([("HISTORY", "KEEP", prefix, 1)] + [("SET", f"{prefix}a", i) for i in range(3)])
-        c.pipeline([("HISTORY", "KEEP", "{etcd}:", 1), ("SAVE",)])
+        c.pipeline([("HISTORY", "KEEP", "{etcd}:", 1), ("DEBUG", "RELOAD")])
 
         def begins() -> list[int]:
             return [one[3] for one in c("HISTORY", "LIST")]

@@ -165,7 +165,7 @@ def beside_a_history(keys: int, policy: str, writes: int) -> float:
     with server.client() as c:
         c("HISTORY", "KEEP", "{h}:", 0)
         c("EVAL", "for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, 'v', 'EX', 1000) end", 1, "{h}:", keys)
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         value = "v" * 20_000
         c.pipeline([("SET", f"old:{i}", value, "EX", 2000) for i in range(20)])
         c("CONFIG", "SET", "maxmemory", used(c))

@@ -79,7 +79,7 @@ def one_reply_has_all_changes_wherever_they_lie():
     server = Server(partitions=1, cores=1)
     with server.client() as c:
         keep(c, "{app}:")
-        c.pipeline([("SET", "{app}:a", "x" * 1000)] * 500 + [("SAVE",)])
+        c.pipeline([("SET", "{app}:a", "x" * 1000)] * 500 + [("DEBUG", "RELOAD")])
     with server.restart().client() as c:
         for i in range(1100):  # each in an entry of its own
             c("SET", "{app}:a", i)
@@ -166,7 +166,7 @@ def a_change_is_told_with_its_time_and_changes_begin_at_a_time():
         server.restart()
     with server.client() as c:
         for prefix, changes in told.items():
-            c.pipeline([("HISTORY", "TRIM", prefix, changes[6][3]), ("SAVE",)])
+            c.pipeline([("HISTORY", "TRIM", prefix, changes[6][3]), ("DEBUG", "RELOAD")])
         before = figure(c, "history_disk_bytes")
         for prefix, changes in told.items():
             assert c.error("CHANGES", prefix, "SINCE", changes[6][-1]).startswith("GONE ")
@@ -226,7 +226,7 @@ def a_reader_that_is_behind_stays_within_its_output_limit():
     sizes = [100_000] * 40 + [10, 950_000, 10]
     with server.client() as c, server.client(resp=3) as fed:
         keep(c, "{app}:")
-        c.pipeline([("SET", "{app}:a", "x" * size) for size in sizes] + [("SAVE",)])
+        c.pipeline([("SET", "{app}:a", "x" * size) for size in sizes] + [("DEBUG", "RELOAD")])
         cursor, seen = 0, []
         while cursor < len(sizes):
             cursor, changes = c("CHANGES", "{app}:", "AFTER", cursor)
@@ -235,7 +235,7 @@ def a_reader_that_is_behind_stays_within_its_output_limit():
         c("MSET", "{app}:a", "x" * 600_000, "{app}:b", "x" * 600_000)
         assert "longer than client-output-buffer-limit" in c.error("CHANGES", "{app}:", "AFTER", cursor)
         keep(c, "{fed}:")
-        c.pipeline([("SET", "{fed}:a", "x" * 100_000)] * 30 + [("SAVE",)])
+        c.pipeline([("SET", "{fed}:a", "x" * 100_000)] * 30 + [("DEBUG", "RELOAD")])
         for i in range(12):
             fed.send("FEED", "START", i, "{fed}:", "AFTER", 0)
         wait_for("they rest", lambda: figure(c, "history_feeds") == 12 and figure(c, "history_feeds_behind") > 0)
@@ -344,7 +344,7 @@ def a_feed_rests_and_misses_nothing(megabytes: int) -> None:
         for i in range(megabytes):
             writer.pipeline([("SET", f"config:{k}", f"{i * 10 + k:100000}") for k in range(10)])
             most = max(most, *(int(line.split(b" omem=")[1].split()[0]) for line in writer("CLIENT", "LIST").splitlines()))
-        writer("SAVE")
+        writer("DEBUG", "RELOAD")
         equal(figure(writer, "history_feeds_behind"), 1)
         assert most + figure(writer, "history_memory_bytes") < 10 << 20
         numbers = []
@@ -371,7 +371,7 @@ def many_feeds_that_go_on_from_the_store_take_little_memory_together():
     with server.client(resp=3) as c, server.client() as writer:
         keep(c, "{app}:")
         c.pipeline([("FEED", "START", i, "{app}:", "AFTER", 0) for i in range(300)])
-        writer.pipeline([("SET", "{app}:a", "x" * 300_000)] * 20 + [("SAVE",)])
+        writer.pipeline([("SET", "{app}:a", "x" * 300_000)] * 20 + [("DEBUG", "RELOAD")])
         for _ in range(100):
             c.read()
             clients = writer("CLIENT", "LIST").splitlines()
@@ -383,7 +383,7 @@ def feeds_that_are_behind_take_turns():
     server = Server(partitions=2, cores=2)
     with server.client(resp=3) as c, server.client() as writer:
         keep(c, "{app}:")
-        writer.pipeline([("SET", "{app}:a", "x" * 270_000)] * 60 + [("SAVE",)])
+        writer.pipeline([("SET", "{app}:a", "x" * 270_000)] * 60 + [("DEBUG", "RELOAD")])
         for i in range(40):
             c.send("FEED", "START", i, "{app}:", "AFTER", 0)
         # Until then nothing is read. Otherwise the first feed could reach its end before a second one has started.
@@ -474,7 +474,7 @@ def a_new_node_gets_the_past_with_its_snapshot():
     with first.client() as c:
         keep(c, *PREFIXES)
         pasts = {prefix: Past(c("RANGE", prefix)) for prefix in PREFIXES}
-        c.pipeline([("SET", f"{prefix}{i % 9}", i) for i in range(300) for prefix in PREFIXES] + [("SAVE",)])
+        c.pipeline([("SET", f"{prefix}{i % 9}", i) for i in range(300) for prefix in PREFIXES] + [("DEBUG", "RELOAD")])
     first.restart()
     second = node(first, cores=1)
     wait_for("it votes", lambda: voters(first, 2))
@@ -516,7 +516,7 @@ def a_node_installs_a_snapshot_while_its_past_is_read():
             away.pause()
             for _ in range(30):
                 c("MSET", a, "x" * (1 << 20), b, "x" * (1 << 20))
-            equal([c("SET", "config:last", 1), c("SAVE")], ["OK", "OK"])
+            equal([c("SET", "config:last", 1), c("DEBUG", "RELOAD")], ["OK", "OK"])
             wait_for("the logs are short", lambda: all(int(raft(leader, f"partition_{p}")["log_bytes"]) < 17 << 20 for p in (0, 1)))
             away.process.send_signal(signal.SIGCONT)
             wait_for("it has both snapshots", lambda: away.log_text().count("its state is the snapshot") >= installed + 2)

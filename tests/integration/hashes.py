@@ -112,7 +112,7 @@ def expiry_and_replacement_leave_no_elements_behind():
                 client("RENAME", f"h{i + 3}", "other")
             client("FLUSHDB" if round == 1 else "DEL", *([] if round == 1 else ["other"]))
             wait_for("the expired are gone", lambda: client("DBSIZE") == (0 if round == 1 else 5))
-        client("SAVE")
+        client("DEBUG", "RELOAD")
         records = lambda: server.restart() and int(server.log_text().split(" I loaded ")[-1].split()[0])  # noqa: E731
     wait_for("the elements are collected", lambda: records() == 5, timeout=60)
 

@@ -42,7 +42,7 @@ def a_history_with_a_hash_tag_counts_its_transactions():
         both = [("MULTI",), ("SET", "{app}:x", 1), ("SET", "other", 1), ("INCR", "{app}:x"), ("DEL", "{app}:b"), ("REVISION", "{app}:"), ("EXEC",)]
         equal(c.pipeline(both)[-1], ["OK", "OK", 2, 1, 4])
         equal(c("CHANGES", "{app}:", "AFTER", 3), [4, [[b"set", b"{app}:x", b"2", 4, 4, 2], [b"del", b"{app}:b", None, 4, 0, 0]]])
-        c("SAVE")
+        c("DEBUG", "RELOAD")
     with server.restart().client() as c:
         equal([c("REVISION", "{app}:"), c("CASREV", "{app}:x", 4, "y")], [4, [1, 5]])
         # An old IFREV must not pass, nor an old cursor skip what happened without a history.
@@ -117,7 +117,7 @@ def ranges_have_bounds_an_order_and_pages():
                 equal((listed("FROM", "a", "TO", "z"), listed("FROM", "k:b", "TO", "k:a")), (names, []))
                 equal(c("RANGE", "k:", "LIMIT", 2, "NOVALUES", *past), [revision, -1 if past else 9, [[name, None, revision, revision, 1] for name in names[:2]]])
                 equal([c("RANGE", "k:", "LIMIT", 11, *past)[1], c("RANGE", "k:a", "COUNT", *past)], [0, [revision, 3]])
-            c("SAVE")
+            c("DEBUG", "RELOAD")
         in_script = "redis.call('DEL', 'k:b') return redis.call('RANGE', 'k:', 'COUNT')[2]"
         equal(c("EVAL", in_script, 0), 10)
         c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
@@ -193,7 +193,7 @@ def keys_that_were_there_are_taken_in_while_clients_write():
         server = Server(partitions=4, cores=2, resident_memory="1mb")
         with server.client() as c, server.client() as writer:
             count = scaled(6000)
-            c.pipeline([("SET", f"{prefix}{i}", str(i) * 50) for i in range(count)] + [("SET", f"{prefix}large", "x" * 1_500_000), ("SAVE",)])
+            c.pipeline([("SET", f"{prefix}{i}", str(i) * 50) for i in range(count)] + [("SET", f"{prefix}large", "x" * 1_500_000), ("DEBUG", "RELOAD")])
             wait_for("values leave memory", lambda: int(c.info()["cold_keys"]) > 0)
             c.send("HISTORY", "KEEP", prefix, HOUR)
             rng = random.Random(1)
@@ -216,9 +216,9 @@ def large_values_with_one_revision_stay_apart_also_when_the_history_is_dropped()
     with server.client() as c:
         c("HISTORY", "KEEP", "{a}:", HOUR)
         c("MSET", *(word for pair in values.items() for word in pair))
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         c("HISTORY", "DROP", "{a}:")
-        c.pipeline([("EXTEND", name, HOUR) for name in values] + [("SAVE",)])
+        c.pipeline([("EXTEND", name, HOUR) for name in values] + [("DEBUG", "RELOAD")])
     with server.restart().client() as c:
         assert c("MGET", *values) == list(values.values())
 
@@ -267,7 +267,7 @@ def a_range_ends_just_the_expired_keys_of_its_names():
     server = Server(partitions=2, cores=2)
     for prefix in ("config:", "{app}:"):
         with server.client() as c:
-            c.pipeline([("SET", f"{prefix}{i:02}", i, "PX", HOUR) for i in range(40)] + [("HISTORY", "KEEP", prefix, HOUR), ("SAVE",)])
+            c.pipeline([("SET", f"{prefix}{i:02}", i, "PX", HOUR) for i in range(40)] + [("HISTORY", "KEEP", prefix, HOUR), ("DEBUG", "RELOAD")])
         with server.restart().client() as c:
             c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
             c.pipeline([("PEXPIRE", f"{prefix}{i:02}", 1) for i in range(0, 40, 2)] + [("APPEND", f"{prefix}11", "x" * 999), ("PERSIST", f"{prefix}13")])
@@ -315,7 +315,7 @@ def trimming_keeps_a_deletion_behind_the_beginning():
             c.pipeline([("SET", f"{prefix}a", 1), ("SET", f"{prefix}a", 2)])
             revision = c("REVISION", prefix)
             c("DEL", f"{prefix}a")
-            equal([c("HISTORY", "TRIM", prefix, revision), c("SAVE"), begin_of(c, prefix)], ["OK", "OK", revision])
+            equal([c("HISTORY", "TRIM", prefix, revision), c("DEBUG", "RELOAD"), begin_of(c, prefix)], ["OK", "OK", revision])
             (change,) = c("CHANGES", prefix, "AFTER", revision, "PREV")[1]
             equal((change[0], change[6][:2]), (b"del", [b"2", revision]))
             for request in (("CHANGES", prefix, "AFTER", revision - 1), ("RANGE", prefix, "REV", revision - 1)):
@@ -364,7 +364,7 @@ def a_time_names_a_moment():
             for _ in range(2):
                 equal([(at, (c("GETREV", f"{prefix}a", "ASOF", at) or [None])[0]) for at, _ in moments], moments)
                 assert c.error("RANGE", prefix, "ASOF", too_early).startswith("GONE ")
-                c("SAVE")
+                c("DEBUG", "RELOAD")
 
 
 @test

@@ -57,7 +57,7 @@ def feeds_whose_client_reads_nothing_leave_the_node_idle():
         c("HISTORY", "KEEP", "{h}:", HOUR)
         start_feeds(fed, "{h}:", 9000)
         idle = cpu_of(server, lambda: time.sleep(1))
-        c.pipeline([("SET", "{h}:quiet:0:a", "x" * 500_000)] * 30 + [("SAVE",)])
+        c.pipeline([("SET", "{h}:quiet:0:a", "x" * 500_000)] * 30 + [("DEBUG", "RELOAD")])
         wait_for("the first one rests", lambda: int(c.info()["history_feeds_behind"]) > 0)
         # The others have this to tell, and can't.
         c("SET", "{h}:other", 1)
@@ -85,7 +85,7 @@ def expired_keys_cost_nothing_to_reads_of_other_names():
         usual = cpu_of(server, read)
         fill(c, "cache:", 50_000, "SET", "v", "PX", 1)
         fill(c, "{etcd}:own:", 10_000, "SET", "v", "PX", 1)
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         at_most(2, usual, cpu_of(server, read))
         equal(c.info()["expired_keys"], "0")
         equal((etcd.get("own:1"), c.info()["expired_keys"]), (None, "1"))
@@ -104,9 +104,9 @@ def a_missing_name_is_found_fast_before_keys_that_came_and_went():
 
         fill(c, "{h}:job:", 30_000, "SET", "v")
         fill(c, "{h}:job:", 30_000, "DEL")
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         usual = read()
-        c.pipeline([("HISTORY", "TRIM", "{h}:", c("REVISION", "{h}:")), ("SAVE",)])
+        c.pipeline([("HISTORY", "TRIM", "{h}:", c("REVISION", "{h}:")), ("DEBUG", "RELOAD")])
         wait_for("the past is removed", lambda: c("HISTORY", "LIST")[0][5] == 0)
         wait_for("reads are as fast as before", lambda: read() <= 2 * usual + SLACK_S / 2, 3)
 
@@ -118,12 +118,12 @@ def the_same_keep_from_many_programs_takes_each_key_in_once():
         programs = [stack.enter_context(server.client()) for _ in range(20)]
         for history in ("{one}:", "{many}:"):
             fill(c, history, 20_000, "SET", "v")
-        c("SAVE")
+        c("DEBUG", "RELOAD")
 
         def keep(history: str, senders: list) -> None:
             for sender in senders:
                 sender.send("HISTORY", "KEEP", history, HOUR)
-            equal([sender.read() for sender in senders] + [c("SAVE")], ["OK"] * (len(senders) + 1))
+            equal([sender.read() for sender in senders] + [c("DEBUG", "RELOAD")], ["OK"] * (len(senders) + 1))
 
         alone = cpu_of(server, lambda: keep("{one}:", programs[:1]))
         at_most(2, alone, cpu_of(server, lambda: keep("{many}:", programs)))

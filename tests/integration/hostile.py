@@ -260,7 +260,7 @@ def clients_take_no_descriptors_from_log_and_store():
         # Each of these needs a new file of the log, and SAVE new ones of the store.
         for i in range(10):
             equal(c("SET", f"k{i}", random.randbytes(MIB)), "OK")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
         for connection in crowd:
             connection.close()
         wait_for("they are gone", lambda: c.info("clients")["connected_clients"] == "1")
@@ -304,7 +304,7 @@ def many_stores_share_few_descriptors():
         wait_for("some are refused", lambda: int(c.info("stats")["rejected_connections"]) > 0)
         for _ in range(3):
             equal(c.pipeline([("SET", f"k{i}", random.randbytes(1000)) for i in range(5000)]), ["OK"] * 5000)
-            equal(c("SAVE"), "OK")
+            equal(c("DEBUG", "RELOAD"), "OK")
         for connection in crowd:
             connection.close()
     for _ in range(2):  # each start writes tables

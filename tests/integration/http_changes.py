@@ -242,7 +242,7 @@ def a_slow_reader_holds_one_page():
         for i in range(600):
             c("SET", "{app}:a", f"{i:100000}")
         # The stores take memory of their own when they write, and when they are first read.
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         with follow(server, "{app}:?after=0") as fast:
             equal([fast.next()[0] for _ in range(601)], list(range(601)))
         before_kb = server.memory_kb()

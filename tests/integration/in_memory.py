@@ -69,7 +69,7 @@ def keys_of_all_types_need_no_log_and_end_with_the_process():
             wait_for("it has expired", lambda: c("EXISTS", "brief") == 0)
             equal(frames(c), before, "frames of the log")
             equal(c("FLUSHALL"), "OK")
-            equal([disk("SET", "kept", 2), c("SET", "a", 1), c("SAVE")], ["OK"] * 3)
+            equal([disk("SET", "kept", 2), c("SET", "a", 1), c("DEBUG", "RELOAD")], ["OK"] * 3)
         server.kill()
         with server.start().client() as disk, cache_of(server) as c:
             equal((disk("GET", "kept"), c("DBSIZE"), c.info("holdfast")["databases_in_memory"]), (b"2", 0, "1"))

@@ -44,7 +44,7 @@ def a_small_change_of_a_large_document_logs_little():
     c = server.client()
     rows = [{"n": 0, "text": "x" * 80} for _ in range(10_000)]
     c("JSON.SET", "k", "$", text(rows))
-    c("SAVE")
+    c("DEBUG", "RELOAD")
     c("RENAME", "k", "other")
     c("RENAME", "other", "k")
     for i in range(200):
@@ -90,7 +90,7 @@ def a_new_node_gets_documents_also_those_in_memory():
     documents, cached, cache = filled(first), Documents(KEYS), first.client(db=1)
     cache("FLUSHDB", "MEMORY")
     cached.run(cache, 200)
-    cache("SAVE")
+    cache("DEBUG", "RELOAD")
     second = node(first, partitions=1)
     wait_for("it votes", lambda: voters(first, 2))
     lead_all(second, 1)

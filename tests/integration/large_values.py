@@ -135,21 +135,21 @@ def a_start_needs_little_more_than_the_value():
     value = os.urandom(SIZE)
     with server.client(timeout=30 * PATIENCE) as c:
         equal(c("SET", "large", value), "OK")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
     server.restart()
     needs_at_most(server, 1, "a start with the value in the store")
     check(server, value)
     # What it is replaced by takes its room.
     with server.client(timeout=30 * PATIENCE) as c:
         equal(c("EXPIRE", "large", 10_000), 1)
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
         equal(c("APPEND", "large", b"end"), SIZE + 3)
     server.restart()
     check(server, value + b"end")
     with server.client(timeout=30 * PATIENCE) as c:
         assert 0 < c("TTL", "large") <= 10_000
         equal(c("DEL", "large"), 1)
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
     wait_for("the disk has the room again", lambda: server.disk_bytes() < SIZE / 2, 30)
 
 
@@ -202,11 +202,11 @@ def nodes_join_by_snapshot_and_nobody_waits():
     value = os.urandom(SIZE)
     with first.client(timeout=30 * PATIENCE) as c:
         equal(c("SET", "large", value), "OK")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
         # So that the log is cut behind the value.
         for i in range(20):
             c("SET", f"k{i}", os.urandom(100_000))
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
     before = peak_bytes(first)
     joined = []
     for count in (2, 3):

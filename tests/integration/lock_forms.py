@@ -157,7 +157,7 @@ def they_survive_a_crash_and_a_new_leader():
     server = Server(flush_interval_ms=3_600_000)
     with server.client() as c:
         tokens = [c("LOCK", "name", f"me{i}", MINUTE_MS, "LIMIT", 4) for i in range(2)]
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         tokens.append(c("LOCK", "name", "me2", MINUTE_MS, "LIMIT", 4))
         c("UNLOCK", "name", "me0")
     server.kill()

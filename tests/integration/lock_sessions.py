@@ -243,7 +243,7 @@ def they_survive_a_crash():
     with server.client() as c:
         c("SESSION", "OPEN", "s", MINUTE_MS)
         fill(c, "s")
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         c("SET", "later", "3", "SESSION", "s")
         c("SET", "a", "now without")
         c("SESSION", "OPEN", "gone", MINUTE_MS)
@@ -255,7 +255,7 @@ def they_survive_a_crash():
         with server.client() as c:
             equal(info(c, "s")[b"keys"], [b"b", b"later", b"lock"])
             equal(sorted(c("KEYS", "*")), [b"a", b"b", b"later", b"lock", b"s"])
-            c("SAVE")
+            c("DEBUG", "RELOAD")
     with server.client() as c:
         c("SESSION", "CLOSE", "s")
         equal(c("KEYS", "*"), [b"a"])

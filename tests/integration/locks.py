@@ -164,7 +164,7 @@ def fence_survives_a_crash():
         c("DEL", "name")
         second = c("LOCK", "name", "b", MINUTE_MS)
         c("SET", "data", "b", "FENCE", second)
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         c("SET", "other", "b", "FENCE", second)
     server.kill()
     server.start()

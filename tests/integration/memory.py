@@ -431,7 +431,7 @@ def write_values(c, count: int, size: int, prefix="big") -> None:
 
 def check_disk_returns(server: Server, what: str, limit: int) -> None:
     with server.client() as c:
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
 
         def small():
             # Some writes, so that the log moves on; LevelDB compacts when it is written.
@@ -446,7 +446,7 @@ def P35_disk_use_returns_after_flushall():
     server = small_disk_server()
     with server.client() as c:
         write_values(c, 600, 100_000)
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         before = server.disk_bytes()
         assert before > 40 * MIB, f"{before} bytes on disk of 60 MB of random values"
         equal(c("FLUSHALL"), "OK")
@@ -461,7 +461,7 @@ def P35_disk_use_returns_after_deletes():
     server = small_disk_server(partitions=4, cores=2)
     with server.client() as c:
         write_values(c, 600, 100_000)
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         assert server.disk_bytes() > 40 * MIB
         equal(c("DEL", *[f"big{i}" for i in range(600)]), 600)
     check_disk_returns(server, "after DEL of everything", 20 * MIB)
@@ -500,7 +500,7 @@ def P35_disk_use_returns_from_collections_of_every_type():
                 for key in (f"{kind}-deleted", f"{kind}-emptied"):
                     c.pipeline([add(key, i, random.randbytes(1000)) for i in range(elements)])
                 equal(c("COPY", f"{kind}-deleted", f"{kind}-copied"), 1)
-            c("SAVE")
+            c("DEBUG", "RELOAD")
             assert server.disk_bytes() > 35 * MIB
             for kind, (_, empty) in COLLECTIONS.items():
                 equal(c("DEL", f"{kind}-deleted", f"{kind}-copied"), 2)
@@ -544,7 +544,7 @@ def resident_memory_returns_by_itself():
     with server.client() as c:
         before = server.memory_kb()
         fill(c, 100_000)
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         high = server.memory_kb()
         assert high > before + 100_000, f"{high} kB of memory with 100 MB of values, {before} before"
         c("FLUSHALL")

@@ -795,7 +795,7 @@ def a_client_that_moves_to_another_core_holds_up_nobody():
 
     def save() -> None:
         with s.client() as c:
-            repeat(lambda: c("SAVE"))
+            repeat(lambda: c("DEBUG", "RELOAD"))
 
     threads = [threading.Thread(target=ask, args=("MSET", *"a1b2c3d4")) for _ in range(4)]
     threads += [threading.Thread(target=ask, args=("GET", key)) for key in "abcdefgh"]

@@ -61,7 +61,7 @@ def info_reports_what_maxmemory_leaves_out():
 
         c.pipeline([("SET", i, os.urandom(1000), "EX", 1000) for i in range(1000)])
         assert buffers()["mem_log_entries"] > 1_000_000 and buffers()["mem_expiry_heaps"] == 16_000, buffers()
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         wait_for("the store has them", lambda: buffers()["mem_log_entries"] < 100_000 and buffers()["mem_store_write_buffers"] > 1_000_000)
 
 

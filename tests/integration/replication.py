@@ -110,7 +110,7 @@ def a_node_that_needs_a_snapshot_holds_up_nobody():
         for i in range(20):
             equal(c("SET", f"{{{keys[0]}}}{i}", "x" * (1 << 20)), "OK")
         equal(c("MSET", keys[0], "a", keys[1], "b"), "OK")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
         wait_for("the log is short", lambda: int(raft(leader)["log_bytes"]) < 17 << 20)
         away.start()
 

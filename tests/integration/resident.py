@@ -132,7 +132,7 @@ def pops_that_only_the_log_has_count_after_a_start():
     server = Server(resident_memory=1, flush_interval_ms=600_000)
     with server.client() as c:
         items = fill(c, "q")
-        c("SAVE")
+        c("DEBUG", "RELOAD")
         c("LPOP", "q", 400)
         c("RPOP", "q", 400)
         c("LPUSH", "q", "again")

@@ -168,9 +168,7 @@ def clients_keep_the_room_of_a_full_disk():
         old = file.read_bytes()
         for i in range(60):
             c("SET", f"k{i}", random.randbytes(MIB))
-        equal(c("CONFIG", "SET", "dbfilename", ""), "OK")
-        equal(c("SAVE"), "OK")  # the stores have their room
-        equal(c("CONFIG", "SET", "dbfilename", "dump.rdb"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")  # the stores have their room
         wait_for("the store is at rest", lambda: has_written_its_buffer(disk.server))
         # A little more than writes need, which is the reserve and room for a compaction of the store.
         least = next(free for free in range(60, 200, 20) if takes_writes_with(disk, c, free * MIB))
@@ -216,17 +214,18 @@ def a_follower_saves_what_was_acknowledged():
 
 
 @test
-def without_a_name_there_is_no_file():
-    server = Server(cluster_retry_timeout=0)
-    with server.client() as c:
-        assert "dbfilename" in c("BGSAVE")
-        wait_saved(c)
-        equal(c("SAVE"), "OK")
-        equal(list(server.directory.glob("*.rdb")), [])
+def without_a_name_the_file_is_dump_rdb():
+    """The stock file of 0.5.0 has the empty name."""
+    for options in ({}, {"dbfilename": ""}):
         # Nobody has to be waited for here, however short the patience with leaders is.
-        equal(c("CONFIG", "SET", "dbfilename", "dump.rdb"), "OK")
-        equal(c("SAVE"), "OK")
-    assert (server.directory / "dump.rdb").exists()
+        server = Server(cluster_retry_timeout=0, **options)
+        with server.client() as c:
+            equal(c.config("dbfilename"), "dump.rdb")
+            equal(c.pipeline([("SET", "k", "first"), ("SAVE",)]), ["OK", "OK"])
+            assert b"first" in (server.directory / "dump.rdb").read_bytes()
+            equal([c("SET", "k", "second"), c("BGSAVE")], ["OK", "Background saving started"])
+            wait_saved(c)
+            assert b"second" in (server.directory / "dump.rdb").read_bytes()
 
 
 @long

@@ -313,7 +313,7 @@ def many_indexes_share_one_walk():
             c.pipeline([f"FT.CREATE i{n} PREFIX 1 t{n}: SCHEMA a TAG".split() for n in range(first, count)])
             searches = [("FT.SEARCH", f"i{n}", "*", "LIMIT", 0, 0) for n in range(count)]
             equal(c.pipeline(searches), [[1]] * count)  # each has joined the walk somewhere else
-            c("SAVE")
+            c("DEBUG", "RELOAD")
         equal(server.restart().client().pipeline(searches), [[1]] * count)
         return server.cpu_seconds()
 

@@ -98,7 +98,7 @@ def a_new_node_builds_its_indexes_also_in_memory():
     wait_for("it leads", lambda: voters(first, 1))
     first.client(db=1)("FLUSHDB", "MEMORY")
     catalogs = [indexed(first.client(db=db)) for db in (0, 1)]
-    first.client()("SAVE")
+    first.client()("DEBUG", "RELOAD")
     second = node(first, partitions=1)
     wait_for("it votes", lambda: voters(first, 2))
     for leader in (second, first):

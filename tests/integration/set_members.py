@@ -262,7 +262,7 @@ def members_go_by_themselves_and_the_key_with_the_last():
     for size in (4, scaled(3000)):
         expires(server, size)
     with server.client() as client:
-        client("SAVE")
+        client("DEBUG", "RELOAD")
     records = lambda: server.restart() and int(server.log_text().split(" I loaded ")[-1].split()[0])  # noqa: E731
     wait_for("nothing is left of them on disk", lambda: records() == 0, timeout=60)
 

@@ -474,7 +474,7 @@ def stored_and_cut() -> Server:
     with server.client() as c:
         for i in range(300):
             equal(c("SET", f"key:{i}", random.randbytes(1000)), "OK")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
 
     def log_bytes() -> int:
         try:
@@ -520,7 +520,7 @@ def damaged_leveldb():
     with server.client() as c:
         for i in range(300):
             equal(c("SET", f"more:{i}", random.randbytes(1000)), "OK")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
 
     def log_bytes() -> int:
         try:
@@ -568,7 +568,7 @@ def P51_end_of_leveldbs_log_that_is_still_in_ours():
     for cut in (1, 100, 5000):
         server = filled(flush_interval_ms=1)
         with server.client() as c:
-            equal(c("SAVE"), "OK")
+            equal(c("DEBUG", "RELOAD"), "OK")
         server.kill()
         path = next((server.directory / "partitions").rglob("*.log"))
         path.write_bytes(path.read_bytes()[:-cut])
@@ -581,11 +581,11 @@ def P51_loss_in_a_store_whose_entries_have_left_the_log():
     server = Server(partitions=2, cores=1, flush_interval_ms=1, wal_segment_bytes="64kb")
     with server.client() as c:
         equal(c("SET", "{a}idle", "precious"), "OK")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
         first = segments(server)[0]
         for i in range(100):
             equal(c("SET", f"{{b}}:{i}", random.randbytes(1000)), "OK")
-        equal(c("SAVE"), "OK")
+        equal(c("DEBUG", "RELOAD"), "OK")
     wait_for("the log is cut", lambda: not first.exists())
     equal(server.terminate(), 0)
     logs = (server.directory / "partitions").rglob("*.log")

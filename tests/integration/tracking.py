@@ -287,7 +287,7 @@ def a_follower_that_waits_for_a_snapshot_holds_up_no_writes():
         try:
             for i in range(70):
                 c("SET", f"large:{i % 40}", random.randbytes(1_000_000))
-            c("SAVE")
+            c("DEBUG", "RELOAD")
         finally:
             os.kill(behind.pid, signal.SIGCONT)
         written = int(raft(leader)["applied"])

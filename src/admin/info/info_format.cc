@@ -29,11 +29,7 @@ std::string RunId(const engine::Engine& engine) {
 
 int64_t LastSaveSeconds(engine::Core& core) {
   const engine::Engine& engine = core.engine();
-  // Who waits for it to change wants the file then, if there is to be one.
-  const bool has_file = !core.config().SnapshotName().empty();
-  const int64_t last_s =
-      has_file ? ServicesOf(engine).save.last_file_s.load() : engine.counters().last_flush_s.load();
-  return std::max(last_s, engine.start_s());
+  return std::max(ServicesOf(engine).save.last_file_s.load(), engine.start_s());
 }
 
 std::string Shown(const InfoValue& value) {

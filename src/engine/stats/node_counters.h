@@ -31,7 +31,6 @@ struct NodeCounters {
   // CLUSTER READY has found this node's copies up to date since its start.
   std::atomic<bool> has_caught_up{false};
 
-  std::atomic<int64_t> last_flush_s{0};  // to LevelDB; Unix time
   std::atomic<uint64_t> peak_memory{0};
 };
 

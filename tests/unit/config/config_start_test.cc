@@ -60,8 +60,8 @@ TEST_CASE("what is there for Redis's tools is told of when it has no effect") {
 
 TEST_CASE("the file that SAVE writes") {
   Config config;
-  CHECK(config.SnapshotName().empty());
-  CHECK(Told(&config, "save", "900 1").empty());
+  CHECK(config.SnapshotName() == "dump.rdb");
+  CHECK(Told(&config, "dbfilename", "").empty());
   CHECK(config.SnapshotName() == "dump.rdb");
   CHECK(Told(&config, "dbfilename", "keys.rdb").empty());
   CHECK(config.SnapshotName() == "keys.rdb");
