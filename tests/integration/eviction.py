@@ -215,4 +215,21 @@ def leaders_evict_for_the_only_node_of_a_zone():
         assert min(keys) > max(keys) / 3 and used(lone) > 6 << 20, keys
 
 
+@test
+def a_fenced_key_stays_until_its_user_removes_it():
+    for policy in ("allkeys-lru", "allkeys-random", "volatile-ttl"):
+        with Server(maxmemory="20mb", maxmemory_policy=policy, partitions=1).client() as c:
+            for i in range(50):
+                # Some get their fence only later.
+                c("SET", f"report:{i}", "old", "EX", 1000, *(("FENCE", 1) if i % 2 else ()))
+                equal(c("SET", f"report:{i}", "new", "EX", 1000, "FENCE", 7), "OK")
+            for first in range(0, 6000, 100):
+                equal(set(c.pipeline([("SET", f"page:{i}", "x" * 10_000, "EX", 9000) for i in range(first, first + 100)])), {"OK"})
+            assert int(c.info("stats")["evicted_keys"]) > 3000
+            for i in range(50):
+                assert c.error("SET", f"report:{i}", "late", "FENCE", 6).startswith("FENCED"), policy
+            equal(c("BLESS", "GET", "report:1"), [b"NO-EVICT"])
+            equal([c("DEL", "report:1"), c("SET", "report:1", "plain"), c("BLESS", "GET", "report:1")], [1, "OK", []])
+
+
 main()
