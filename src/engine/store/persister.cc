@@ -285,7 +285,6 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   }
   if (stats.removed > 0) slot->has_garbage = true;
   stats_.bytes_written += stats.bytes_written;
-  last_flush_unix_s_ = core_->clock().WallMs() / 1000;
   // The store is synced up to here: memory, log and old segments may forget it.
   slot->partition->replica()->Compact(index);
   const Engine& engine = core_->engine();

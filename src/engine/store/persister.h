@@ -86,7 +86,6 @@ class Persister {
   uint64_t stored_index(const Partition* partition) const { return Find(partition)->stored_index; }
   // What its tables take on the disk, roughly.
   uint64_t store_bytes(const Partition* partition) const { return Find(partition)->store_bytes; }
-  int64_t last_flush_unix_s() const { return last_flush_unix_s_; }
   const data::PersistStats& stats() const { return stats_; }
   // Ends the thread. REQUIRES: the loop does not run any more.
   void Stop();
@@ -291,7 +290,6 @@ class Persister {
   uint32_t writing_ = 0;
   uint32_t jobs_under_way_ = 0;  // those of writing_ that write entries
   bool compacting_ = false;      // one piece at a time, whatever the number of partitions
-  int64_t last_flush_unix_s_ = 0;
   data::PersistStats stats_;
   std::deque<Reading> reads_;     // that wait for the reading thread
   std::deque<Arrival> arrivals_;  // that wait for room in memory
