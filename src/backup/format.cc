@@ -1,7 +1,7 @@
 #include "backup/format.h"
 
 #include <absl/strings/escaping.h>
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,6 @@
 #include "backup/log_files.h"
 
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>

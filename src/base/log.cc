@@ -3,16 +3,16 @@
 #include <absl/strings/str_replace.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <spdlog/pattern_formatter.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <utf8proc.h>
 
 #include <atomic>
+#include <ctime>
 #include <mutex>
 #include <vector>
 
 #include "base/clock.h"
-#include "base/text_file.h"
 
 namespace holdfast {
 namespace {
@@ -27,28 +27,21 @@ std::atomic<LogFormat> log_format{LogFormat::kLegacy};
 
 // What clients, files and other machines have written may be in a line. It must neither begin a
 // line of its own, which looks like the server's, nor command the terminal of whoever reads the
-// log.
-std::string OneLine(std::string text) {
-  const auto is_control = [&text](size_t i) {
-    const auto is_second_set = [&text](size_t at) {  // C2 80 to C2 9F in UTF-8
-      return at + 1 < text.size() && text[at] == '\xc2' &&
-             (static_cast<unsigned char>(text[at + 1]) & 0xe0) == 0x80;
-    };
-    const auto byte = static_cast<unsigned char>(text[i]);
-    return (byte < ' ' && byte != '\t') || byte == 0x7f || is_second_set(i) ||
-           (i > 0 && is_second_set(i - 1));
-  };
-  size_t i = 0;
-  while (i < text.size() && !is_control(i)) ++i;
-  if (i == text.size()) return text;
-  std::string line = text.substr(0, i);
-  for (; i < text.size(); ++i) {
-    if (text[i] == '\n') {
+// log. The result is UTF-8: other bytes are escaped, too.
+std::string OneLine(std::string_view text) {
+  std::string line;
+  while (!text.empty()) {
+    utf8proc_int32_t point = 0;
+    const utf8proc_ssize_t size = utf8proc_iterate(
+        reinterpret_cast<const utf8proc_uint8_t*>(text.data()), std::ssize(text), &point);
+    const std::string_view bytes = text.substr(0, size < 0 ? 1 : static_cast<size_t>(size));
+    text.remove_prefix(bytes.size());
+    if (bytes == "\n") {
       line += "\\n";
-    } else if (is_control(i)) {
-      line += fmt::format("\\x{:02x}", static_cast<unsigned char>(text[i]));
+    } else if (size < 0 || (utf8proc_category(point) == UTF8PROC_CATEGORY_CC && bytes != "\t")) {
+      for (const char c : bytes) line += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
     } else {
-      line += text[i];
+      line += bytes;
     }
   }
   return line;
@@ -58,13 +51,24 @@ std::string OneLine(std::string text) {
 std::string QuotedForLog(const std::string& text) {
   // Some readers end a line at the last two.
   return '"' +
-         absl::StrReplaceAll(IsUtf8(text) ? text : OneLine(FromWindows1252(text)),
-                             {{"\\", "\\\\"},
-                              {"\"", "\\\""},
-                              {"\t", "\\t"},
-                              {"\u2028", "\\u2028"},
-                              {"\u2029", "\\u2029"}}) +
+         absl::StrReplaceAll(text, {{"\\", "\\\\"},
+                                    {"\"", "\\\""},
+                                    {"\t", "\\t"},
+                                    {"\u2028", "\\u2028"},
+                                    {"\u2029", "\\u2029"}}) +
          '"';
+}
+
+// "2026-03-01T14:05:09.123+01:00", in the machine's zone.
+std::string TimeOfLogLine(int64_t ms) {
+  const auto seconds = static_cast<std::time_t>(ms / 1000);
+  std::tm local{};
+  localtime_r(&seconds, &local);
+  char second[32];
+  std::strftime(second, sizeof second, "%Y-%m-%dT%H:%M:%S", &local);
+  char zone[8];
+  std::strftime(zone, sizeof zone, "%z", &local);
+  return fmt::format("{}.{:03}{}", second, ms % 1000, std::string(zone).insert(3, ":"));
 }
 
 std::string FormatLine(std::string_view time, const RepeatedLines::Line& line) {
@@ -173,9 +177,7 @@ class Output {
 
   // False, with errno, when the line isn't there as a whole.
   bool WriteBytes(const RepeatedLines::Line& line) {
-    spdlog::memory_buf_t time;
-    time_format_.format(spdlog::details::log_msg("", spdlog::level::info, ""), time);
-    const std::string bytes = FormatLine({time.data(), time.size()}, line);
+    const std::string bytes = FormatLine(TimeOfLogLine(SystemClock()->WallMs()), line);
     size_t written = 0;
     while (written < bytes.size()) {
       const ssize_t n = ::write(fd_, bytes.data() + written, bytes.size() - written);
@@ -192,8 +194,6 @@ class Output {
   std::string path_;  // empty: a standard stream
   int fd_ = STDERR_FILENO;
   RepeatedLines repeated_;
-  spdlog::pattern_formatter time_format_{"%Y-%m-%dT%H:%M:%S.%e%z", spdlog::pattern_time_type::local,
-                                         ""};
   uint64_t lost_ = 0;  // lines that could not be written
   std::string why_lost_;
   int64_t complain_at_ms_ = 0;
@@ -217,7 +217,7 @@ std::string CutToOneLine(std::string text) {
     text.resize(kMostBytes);
     text += "... (" + std::to_string(more) + " more bytes)";
   }
-  return OneLine(std::move(text));
+  return OneLine(text);
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 // was moved away or deleted is opened anew by the next line.
 #pragma once
 
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <functional>
 #include <string>

@@ -1,11 +1,11 @@
 // Certificates, keys and rules: what streams are made with.
+#include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
-#include <spdlog/fmt/fmt.h>
 #include <sys/stat.h>
 
 #include <cstring>

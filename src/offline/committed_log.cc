@@ -1,6 +1,6 @@
 #include "offline/committed_log.h"
 
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>

@@ -1,6 +1,6 @@
 #include "offline/roll_forward.h"
 
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

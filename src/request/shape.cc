@@ -1,6 +1,6 @@
 #include "request/shape.h"
 
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>

@@ -1,7 +1,7 @@
 #include "tools/backup_pipe.h"
 
+#include <fmt/format.h>
 #include <poll.h>
-#include <spdlog/fmt/fmt.h>
 #include <unistd.h>
 
 #include <algorithm>

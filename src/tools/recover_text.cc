@@ -1,6 +1,6 @@
 #include "tools/recover_text.h"
 
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <ctime>

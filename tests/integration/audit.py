@@ -88,10 +88,10 @@ def what_clients_type_stays_text():
         server.terminate()
         lines = log_of(server).split("\n")[:-1]
         if form == "legacy":
-            equal([line.split()[3] for line in lines if line.split()[2] == "A"], ['user="default"', r'user="a\"\\ÿ\\x1b"'])
+            equal([line.split()[3] for line in lines if line.split()[2] == "A"], ['user="default"', r'user="a\"\\\\xff\\x1b"'])
             continue
         read = [json.loads(line) if form == "json" else dict(word.split("=", 1) for word in shlex.split(line)) for line in lines]
-        equal([line["user"] for line in read if line["level"] == "audit"], ["default", 'a"\\ÿ\\x1b'])
+        equal([line["user"] for line in read if line["level"] == "audit"], ["default", 'a"\\\\xff\\x1b'])
         assert all(int(line["pid"]) == server.pid and line["timestamp"] and line["message"] for line in read)
 
 

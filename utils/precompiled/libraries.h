@@ -6,7 +6,7 @@
 #include <absl/container/inlined_vector.h>
 #include <absl/functional/any_invocable.h>
 #include <absl/functional/function_ref.h>
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

@@ -1,5 +1,5 @@
 // CLUSTER CHECK and CLUSTER REPAIR (cluster/repair).
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <memory>
 #include <numeric>

@@ -4,7 +4,7 @@
 // Each group's leader is asked. It counts the other voters that answer it, and have its log as of
 // the first question. So a voter that catches up, or whose disk hangs, doesn't count. A voter
 // under load is always a little behind, and is given a moment.
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdint>

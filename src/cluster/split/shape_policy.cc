@@ -1,6 +1,6 @@
 #include "cluster/split/shape_policy.h"
 
-#include <spdlog/fmt/fmt.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
