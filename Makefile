@@ -70,8 +70,8 @@ endif
 CCACHE := $(shell command -v ccache 2>/dev/null)
 LINKER := $(if $(shell command -v ld.lld 2>/dev/null),-fuse-ld=lld,$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
 
-PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt libnghttp2 protobuf absl_flat_hash_map absl_flat_hash_set \
-            absl_node_hash_map absl_inlined_vector absl_strings absl_synchronization libbrotlidec simdjson re2 libutf8proc
+PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp fmt libnghttp2 protobuf absl_flat_hash_map absl_flat_hash_set \
+            absl_node_hash_map absl_inlined_vector absl_strings absl_synchronization absl_time libbrotlidec simdjson re2 libutf8proc
 # Lua is linked statically, so that src/script/string_hash.cc and sandbox.cc can take the place of these.
 LUA_WRAPS := $(patsubst %,-Xlinker --wrap=%,luaS_newlstr luaL_checknumber luaL_checkinteger)
 PACKAGE_LIBS := $(patsubst -llua5.1,-l:liblua5.1.a $(LUA_WRAPS),$(shell pkg-config --libs $(PACKAGES) 2>/dev/null))
@@ -109,7 +109,7 @@ NOT_WARNED_gcc := -Wno-restrict -Wno-free-nonheap-object
 NOT_WARNED_clang := -Wno-deprecated-declarations
 NOT_WARNED := $(NOT_WARNED_$(if $(IS_GCC),gcc,clang))
 GENERATED := $(BUILD)/generated
-CPPFLAGS := -Isrc -iquote . -isystem deps/include -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL$(if $(QUICK), -DHOLDFAST_QUICK)
+CPPFLAGS := -Isrc -iquote . -isystem deps/include -isystem $(GENERATED)$(if $(QUICK), -DHOLDFAST_QUICK)
 # Line tables: enough for a backtrace and a profile, and a fifth less time to build.
 DEBUG_FLAGS ?= $(if $(QUICK),-g0,-g1)
 # Of the two builds that make a tuned server. Counters of several threads don't quite add up, and
