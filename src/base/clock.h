@@ -43,9 +43,10 @@ class ManualClock : public Clock {
 
 // To the second, in UTC: "2026-12-20 23:40:00". `ms`: since 1970.
 std::string UtcTime(int64_t ms);
-// Reads "2026-12-20 23:40:00", also with T in the middle, and with milliseconds; without them it is
-// the end of that second. The time is in UTC, as Z says at its end, or in the zone that follows:
-// "+01:00", "-0330". False for anything else.
+// Reads "2026-12-20 23:40:00", also with T in the middle, and with a fraction, which is cut to
+// milliseconds; without one it is the end of that second. The time is in UTC, as Z says at its end,
+// or in the zone that follows: "+01:00", "-0330", "+01". False for anything else, for a day that
+// the calendar lacks, and outside of the years 1970 to 9999.
 [[nodiscard]] bool ParseTime(std::string_view text, int64_t* ms);
 
 }  // namespace holdfast

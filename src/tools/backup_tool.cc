@@ -101,7 +101,7 @@ Result<BackupCall> ParseBackupCall(int argc, const char* const* argv) {
       int64_t& ms = call.until_ms.emplace(kLatest);
       if (*until != "latest" && !ParseTime(*until, &ms)) {
         return Status::InvalidArgument(
-            "--until needs a time, as in '2026-12-20 23:40:00' (in UTC) or "
+            "--until needs a time on a day that exists, as in '2026-12-20 23:40:00' (in UTC) or "
             "'2026-12-21 00:40:00+01:00', or latest");
       }
     } else if (const auto leap = ValueOf("--sequence-leap", argc, argv, &i)) {
