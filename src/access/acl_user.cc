@@ -8,7 +8,6 @@
 #include "base/hmac.h"
 #include "base/numbers.h"
 #include "base/sha256.h"
-#include "base/text_file.h"
 
 namespace holdfast::engine {
 namespace {
@@ -60,10 +59,6 @@ AclUser AclUser::Default(const CommandTable& table, std::string_view password,
   }
   if (!password.empty()) {
     CHECK(user.Apply(table, ">" + std::string(password), true) == AclFault::kNone);
-  }
-  // A file may have been saved in another encoding than the one that clients send.
-  if (!IsUtf8(password)) {
-    CHECK(user.Apply(table, ">" + FromWindows1252(password), true) == AclFault::kNone);
   }
   for (const std::string& command : disabled) {
     CHECK(user.Apply(table, "-" + command, true) == AclFault::kNone);

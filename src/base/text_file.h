@@ -4,15 +4,19 @@
 #include <string>
 #include <string_view>
 
+#include "base/status.h"
+
 namespace holdfast {
 
-// `bytes` in UTF-8, without a byte-order mark; they may be UTF-16, as some editors on Windows save
-// it. Lines end in \n, or stay with \r\n. Bytes that are neither encoding are left as they are.
-std::string PlainText(std::string_view bytes);
+// The bytes of `file` without UTF-8's byte-order mark. Lines end in \n, or stay with \r\n.
+// InvalidArgument for UTF-16 and UTF-32, with a message that says how to save the file.
+Result<std::string> PlainText(std::string_view bytes, const std::string& file);
+
+inline bool HasUtf16Mark(std::string_view bytes) {
+  return bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
+}
 
 // Whether the text is UTF-8. Text of another encoding hardly ever is, unless it is ASCII.
 [[nodiscard]] bool IsUtf8(std::string_view text);
-// What it says if its encoding is Windows-1252, of which Latin-1 is a part; in UTF-8.
-std::string FromWindows1252(std::string_view text);
 
 }  // namespace holdfast

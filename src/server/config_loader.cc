@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <set>
 #include <sstream>
@@ -43,6 +44,44 @@ Status Fault(const std::string& where, const std::string& what) {
 }
 
 // --- the file -----------------------------------------------------------------------------------
+
+// The text of a file that begins with UTF-16's mark; nullopt: it is damaged. yaml-cpp decodes only
+// what it parses, and TextForYaml needs the text before that. So it gets the file as one string in
+// double quotes.
+std::optional<std::string> DecodedByYaml(std::string_view bytes) {
+  if (bytes.size() % 2 != 0) return std::nullopt;
+  const auto wide = [is_little = bytes.starts_with('\xff')](std::string_view ascii) {
+    std::string units;
+    for (const char c : ascii) units += is_little ? std::string{c, '\0'} : std::string{'\0', c};
+    return units;
+  };
+  const std::map<std::string, std::string> escapes = {{wide("\""), wide("\\\"")},
+                                                      {wide("\\"), wide("\\\\")},
+                                                      {wide("\r"), wide("\\r")},
+                                                      {wide("\n"), wide("\\n")}};
+  std::string quoted = std::string(bytes.substr(0, 2)) + wide("\"");
+  for (size_t at = 2; at < bytes.size(); at += 2) {
+    const std::string unit(bytes.substr(at, 2));
+    quoted += escapes.contains(unit) ? escapes.at(unit) : unit;
+  }
+  try {
+    return YAML::Load(quoted + wide("\"")).Scalar();
+  } catch (const YAML::Exception&) {
+    return std::nullopt;
+  }
+}
+
+// As PlainText, except that YAML may be UTF-16.
+Result<std::string> TextOfConfigFile(std::string_view bytes, const std::string& file) {
+  if (!HasUtf16Mark(bytes)) return PlainText(bytes, file);
+  const std::optional<std::string> decoded = DecodedByYaml(bytes);
+  if (!decoded.has_value()) {
+    return Fault(file, "it begins as UTF-16, but doesn't go on so. Save it as UTF-8");
+  }
+  Result<std::string> text = PlainText(*decoded, file);
+  if (text.ok() && IsRedisConf(text.value())) return PlainText(bytes, file);
+  return text;
+}
 
 // One `name: value` of the file.
 struct FileEntry {
@@ -208,9 +247,10 @@ Status ApplyFile(LoadedConfig* loaded, const std::string& path, const std::strin
                  Faults* faults, bool* is_redis_conf) {
   const Result<std::string> text = ReadConfigFile(path);
   RETURN_IF_ERROR(text.status());
-  const std::string plain = PlainText(text.value());
-  *is_redis_conf = IsRedisConf(plain);
-  RETURN_IF_ERROR(ApplyText(&loaded->config, plain, source, faults));
+  const Result<std::string> plain = TextOfConfigFile(text.value(), source);
+  RETURN_IF_ERROR(plain.status());
+  *is_redis_conf = IsRedisConf(plain.value());
+  RETURN_IF_ERROR(ApplyText(&loaded->config, plain.value(), source, faults));
   std::error_code error;
   loaded->file = std::filesystem::absolute(path, error).string();
   if (error) return Fault(path, error.message());
@@ -345,7 +385,9 @@ Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* c
 }
 
 Result<std::string> RewriteText(std::string_view old_text, const Config& present) {
-  const std::string plain = PlainText(old_text);
+  const Result<std::string> text = TextOfConfigFile(old_text, "configuration file");
+  RETURN_IF_ERROR(text.status());
+  const std::string& plain = text.value();
   if (IsRedisConf(plain)) {
     return Status::Unsupported(
         "the file is a redis.conf; `holdfast --print-config --config FILE` writes it as a "

@@ -80,31 +80,13 @@ size_t NameLength(std::string_view text) {
                              text.begin());
 }
 
-// Web pages and text programs have blanks that YAML doesn't take for any. They become ordinary ones
-// up to the value; in it they may be meant.
-std::string WithPlainBlanks(std::string_view text) {
-  std::string out(text);
-  for (size_t at = 0; at < out.size(); at = out.find('\n', at)) {
-    if (out[at] == '\n') ++at;
-    const auto skip_blanks = [&out, &at] {
-      while (at < out.size()) {
-        if (out.compare(at, kWide.size(), kWide) == 0) {
-          out.replace(at, kWide.size(), " ");
-        } else if (!IsBlankChar(out[at])) {
-          return;
-        }
-        ++at;
-      }
-    };
-    skip_blanks();
-    at += NameLength(std::string_view(out).substr(at));
-    skip_blanks();
-    if (at < out.size() && out[at] == ':') {
-      ++at;
-      skip_blanks();
-    }
-  }
-  return out;
+// Whether a blank that YAML doesn't take for one stands before the line's value, as in text from a
+// web page. Inside of a value it may be meant.
+bool HasWideBlankBeforeValue(std::string_view content) {
+  if (!content.contains(kWide)) return false;
+  std::string_view name = WithoutEnd(content.substr(0, content.find(kWide)));
+  if (name.ends_with(':')) name = WithoutEnd(name.substr(0, name.size() - 1));
+  return NameLength(name) == name.size();
 }
 
 // Goes through the lines once. All that it knows of YAML is where a value begins and ends.
@@ -134,6 +116,12 @@ class ValueQuoter {
     const std::string_view line = lines_[at_];
     const size_t indent = IndentOf(line);
     const std::string_view content = WithoutEnd(line.substr(indent));
+    if (HasWideBlankBeforeValue(content)) {
+      return Status::InvalidArgument(
+          file_ + ":" + std::to_string(at_ + 1) +
+          ": a no-break space (U+00A0) is no blank to YAML; type an ordinary blank, or put the "
+          "value in quotes ('...') if the space is part of it");
+    }
     if (!content.empty() && (left_below_ == kNone || indent <= left_below_)) {
       left_below_ = kNone;
       // Around an example that was copied from a page of Markdown.
@@ -315,8 +303,7 @@ class ValueQuoter {
 }  // namespace
 
 Result<std::string> TextForYaml(std::string_view text, const std::string& file) {
-  const std::string plain = WithPlainBlanks(text);
-  return ValueQuoter(plain, file).Run();
+  return ValueQuoter(text, file).Run();
 }
 
 }  // namespace holdfast::server

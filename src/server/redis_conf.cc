@@ -143,7 +143,9 @@ class RedisConf {
       for (const std::string& file : files.value()) {
         const Result<std::string> text = ReadConfigFile(file);
         if (!text.ok()) return Status::InvalidArgument(where + ": " + text.status().message());
-        RETURN_IF_ERROR(Take(PlainText(text.value()), file, depth + 1));
+        const Result<std::string> plain = PlainText(text.value(), file);
+        RETURN_IF_ERROR(plain.status());
+        RETURN_IF_ERROR(Take(plain.value(), file, depth + 1));
       }
     }
     return Status::Ok();

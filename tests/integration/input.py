@@ -3,6 +3,7 @@
 
 # also under: asan
 
+import hashlib
 import os
 import subprocess
 import time
@@ -54,19 +55,21 @@ def flags_as_people_type_them():
 
 
 @test
-def a_file_that_was_saved_in_another_encoding():
-    file = temp_dir() / "holdfast.yaml"
-    file.write_bytes("# Schlüssel\nrequirepass: pässword€\n".encode("cp1252"))
-    code, lines = check("--config", str(file))
-    equal(code, 0)
-    assert f"{file}:2: the value isn't UTF-8" in lines[0], lines
-    server = Server(start=False, config=file, login={"password": "pässword€"}).start()
-    equal(len(lines_with(server, "isn't UTF-8")), 1)
-    for password in ("pässword€".encode(), "pässword€".encode("cp1252")):
-        with server.client(password=password) as c:
+def a_password_in_another_encoding_stops_the_start():
+    folder = temp_dir()
+    file = folder / "holdfast.yaml"
+    raw = "pässword€".encode("cp1252")
+    file.write_bytes(b"# Schl\xfcssel\nrequirepass: " + raw + b"\n")
+    line = refused_start(["--config", str(file), "--port", str(ports.take()), "--dir", str(folder / "data")])
+    assert f"{file}:2: 'requirepass' isn't UTF-8" in line and "ssword" not in line, line
+    assert not (folder / "data").exists()
+    # Both remedies that the error names.
+    by_hash = f"users: user default on #{hashlib.sha256(raw).hexdigest()} ~* &* +@all"
+    for text, right, wrong in (("requirepass: pässword€", "pässword€".encode(), raw), (by_hash, raw, "pässword€")):
+        file.write_bytes(text.encode())
+        with Server(config=file, login={"password": right}).client() as c:
             equal(c("PING"), "PONG")
-    with server.client(password=None) as c:
-        assert c.error("AUTH", "p\ufffdssword").startswith("WRONGPASS")
+            assert c.error("AUTH", wrong).startswith("WRONGPASS")
 
 
 @test
@@ -145,7 +148,7 @@ def a_redis_conf_is_taken():
     server = Server(start=False)
     conf = folder / "redis.conf"
     text = REDIS_CONF.format(port=server.port, folder=folder)
-    for written in (text.encode(), b"\xef\xbb\xbf" + text.replace("\n", "\r\n").encode(), text.encode("utf-16")):
+    for written in (text.encode(), b"\xef\xbb\xbf" + text.replace("\n", "\r\n").encode()):
         conf.write_bytes(written)
         server.command = lambda **_: [BINARY, "--config", str(conf)]
         server.log.unlink(missing_ok=True)
@@ -158,7 +161,7 @@ def a_redis_conf_is_taken():
         equal(len(lines_with(server, "io-threads (use cores)")), 1)
         equal(len(lines_with(server, "appendonly 'no' has no effect")), 1)
         equal(server.terminate(), 0)
-    equal(conf.read_bytes(), text.encode("utf-16"))
+        equal(conf.read_bytes(), written)
     # The same in YAML.
     printed = subprocess.run([BINARY, "--print-config", str(conf)], capture_output=True, env=clean_environment(), check=True)
     yaml = folder / "holdfast.yaml"
@@ -166,6 +169,8 @@ def a_redis_conf_is_taken():
     equal(check(str(yaml)), (0, []))
     conf.write_text(text + "replicaof 127.0.0.1 6379\n")
     assert "Nodes form a cluster" in refused_start([str(conf)])
+    conf.write_bytes(text.encode("utf-16"))
+    assert "Save it as UTF-8" in refused_start([str(conf)])
 
 
 @test
@@ -207,7 +212,6 @@ def an_aclfile_that_was_edited():
     for written in (
         alice.encode() + b"\n",
         b"\xef\xbb\xbf# mine\r\n" + alice.encode() + b"\r\n",
-        alice.encode("utf-16"),
         b"# mine\r" + alice.encode() + b"\r",
         alice.replace(" ", "\t").encode(),
     ):
@@ -231,6 +235,12 @@ def an_aclfile_that_was_edited():
         equal(c("AUTH", "carol", "x"), "OK")
     server.restart()
     equal(len(lines_with(server, "ACL LOAD puts")), 1)
+    path.write_bytes(alice.encode("utf-16"))
+    with server.client() as c:
+        assert "Save it as UTF-8" in c.error("ACL", "LOAD")
+        equal(c("AUTH", "carol", "x"), "OK")
+    line = refused_start(["--aclfile", str(path), "--port", str(ports.take()), "--dir", str(temp_dir() / "data")])
+    assert "Save it as UTF-8" in line and "empty file" not in line, line
 
 
 @test

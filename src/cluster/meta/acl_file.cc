@@ -68,7 +68,7 @@ Result<std::string> ReadAclText(const std::string& path) {
     text.append(buffer, static_cast<size_t>(n));
     if (text.size() > kMaxAclFileBytes) return Status::InvalidArgument(path + " is too large");
   }
-  return PlainText(text);
+  return PlainText(text, path);
 }
 
 Status ReplaceAclText(const std::string& path, std::string_view text) {

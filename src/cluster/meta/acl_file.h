@@ -8,7 +8,7 @@
 
 namespace holdfast::cluster {
 
-// At most 64 MiB, in any encoding that PlainText knows.
+// The file as PlainText gives it. InvalidArgument if that refuses it, or if it has over 64 MiB.
 Result<std::string> ReadAclText(const std::string& path);
 // Puts a new file, durably, in the place of the present one; only its owner may read it. On failure
 // the present one is as it was.

@@ -101,8 +101,10 @@ Status ReadOwnUsers(const engine::CommandTable& table, const engine::Config& con
   }
   const Result<std::string> text = ReadAclText(config.aclfile);
   if (!text.ok()) {
-    return Status::InvalidArgument("aclfile: " + text.status().message() +
-                                   ". An empty file will do, if there are no users yet");
+    const bool has_content = text.status().code() == Code::kInvalidArgument;
+    return Status::InvalidArgument(
+        "aclfile: " + text.status().message() +
+        (has_content ? "" : ". An empty file will do, if there are no users yet"));
   }
   std::vector<engine::AclUser> read;
   const std::string wrong =

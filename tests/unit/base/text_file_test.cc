@@ -3,32 +3,24 @@
 #include <doctest/doctest.h>
 
 namespace holdfast {
-namespace {
 
-std::string Utf16(std::u16string_view text, bool little) {
-  std::string out;
-  for (const char16_t unit : text) {
-    const char low = static_cast<char>(unit & 0xff);
-    const char high = static_cast<char>(unit >> 8);
-    out += little ? std::string{low, high} : std::string{high, low};
+TEST_CASE("a file's text is its bytes, without the mark of UTF-8") {
+  for (const std::string text : {"", "p\xc3\xb6\xe2\x82\xac\r\nx\r\n", "p\xe4ss"}) {
+    CHECK(PlainText(text, "f").value() == text);
+    CHECK(PlainText("\xef\xbb\xbf" + text, "f").value() == text);
   }
-  return out;
 }
 
-}  // namespace
-
-TEST_CASE("a file's text is the same in every encoding that editors write") {
-  const std::string text = "p\xc3\xb6\xe2\x82\xac\xf0\x9f\x98\x80\r\nx\r\n";
-  const std::u16string_view wide = u"p\u00f6\u20ac\U0001f600\r\nx\r\n";
-  CHECK(PlainText(text) == text);
-  CHECK(PlainText("\xef\xbb\xbf" + text) == text);
-  CHECK(PlainText("\xff\xfe" + Utf16(wide, true)) == text);
-  CHECK(PlainText("\xfe\xff" + Utf16(wide, false)) == text);
-  CHECK(PlainText(Utf16(wide, true)) == text);
-  CHECK(PlainText(Utf16(wide, false)) == text);
+TEST_CASE("a file in UTF-16 is refused, with the remedy") {
+  for (const std::string& bytes : {std::string("\xff\xfep\0", 4), std::string("\xfe\xff\0p", 4),
+                                   std::string("p\0", 2), std::string("\0p", 2)}) {
+    const std::string message = PlainText(bytes, "f").status().message();
+    CHECK(message.starts_with("f: it seems to be UTF-16"));
+    CHECK(message.contains("Save it as UTF-8"));
+  }
 }
 
-TEST_CASE("text of other encodings is told apart and understood") {
+TEST_CASE("text of other encodings is told apart") {
   for (const std::string_view text :
        {"", "p", "p\xc3\xa4ss", "\xe2\x82\xac", "\xed\x9f\xbf", "\xf4\x8f\xbf\xbf"}) {
     CHECK(IsUtf8(text));
@@ -38,21 +30,12 @@ TEST_CASE("text of other encodings is told apart and understood") {
         "\xf5\x80\x80\x80", "\xe2\x82", "\xff"}) {
     CHECK_FALSE(IsUtf8(text));
   }
-  CHECK(FromWindows1252("p\xe4ss \x80\x9f\x81") == "p\xc3\xa4ss \xe2\x82\xac\xc5\xb8\xc2\x81");
+  CHECK_FALSE(IsUtf8(std::string_view("a\0\xff", 3)));
 }
 
 TEST_CASE("lines that end in a carriage return alone are lines") {
-  CHECK(PlainText("# a\rb\rc") == "# a\nb\nc");
-  CHECK(PlainText("a\r\nb\r") == "a\r\nb\r");
-}
-
-TEST_CASE("what is no text stays as it is") {
-  CHECK(PlainText("").empty());
-  CHECK(PlainText("\xff\xfe").empty());
-  CHECK(PlainText("\xff\xfe"
-                  "a")
-            .empty());
-  CHECK(PlainText("p\xe4ss") == "p\xe4ss");
+  CHECK(PlainText("# a\rb\rc", "f").value() == "# a\nb\nc");
+  CHECK(PlainText("a\r\nb\r", "f").value() == "a\r\nb\r");
 }
 
 }  // namespace holdfast

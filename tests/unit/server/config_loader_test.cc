@@ -218,12 +218,38 @@ TEST_CASE("lines that aren't YAML, but look like it, are explained") {
 
 TEST_CASE("a file may be copied from a page") {
   const TemporaryDirectory directory;
-  const Config config = Loaded({directory.Write(
-      "h.yaml", "```yaml\n\u00a0port\u00a0:\u00a07001\n log_level:\u00a0debug\n```\n")});
+  const Config config =
+      Loaded({directory.Write("h.yaml", "```yaml\n port : 7001\n log_level: debug\n```\n")});
   CHECK(config.port == 7001);
   CHECK(config.log_level == LogLevel::kDebug);
   CHECK(Loaded({directory.Write("i.yaml", "  port: 7\n  timeout: 5\n")}).timeout_s == 5);
   CHECK(Loaded({directory.Write("p.yaml", "requirepass: a\u00a0b\n")}).requirepass == "a\u00a0b");
+}
+
+TEST_CASE("a no-break space before a value is refused, and doesn't become a part of it") {
+  const TemporaryDirectory directory;
+  for (const std::string line :
+       {"\u00a0requirepass: hunter2", "requirepass\u00a0: hunter2", "requirepass:\u00a0hunter2",
+        "requirepass: \u00a0hunter2", "  \u00a0hunter2", "- \u00a0hunter2", "\u00a0"}) {
+    CAPTURE(line);
+    const std::string message = Fault({directory.Write("h.yaml", "users:\n" + line + "\n")});
+    CHECK(message.contains("h.yaml:2: a no-break space"));
+    CHECK_FALSE(message.contains("hunter2"));
+  }
+  CHECK(Loaded({directory.Write("h.yaml", "requirepass: '\u00a0x'\n")}).requirepass == "\u00a0x");
+}
+
+TEST_CASE("a requirepass that isn't UTF-8 is refused, wherever it is given") {
+  const TemporaryDirectory directory;
+  for (const std::string& message :
+       {Fault({directory.Write("h.yaml", "requirepass: hunter\xe4\n")}),
+        Fault({directory.Write("redis.conf", "requirepass hunter\xe4\n")}),
+        Fault({"--requirepass", "hunter\xe4"}), Fault({}, {"HOLDFAST_REQUIREPASS=hunter\xe4"})}) {
+    CHECK(message.contains("'requirepass' isn't UTF-8"));
+    CHECK_FALSE(message.contains("hunter"));
+  }
+  CHECK(Loaded({directory.Write("h.yaml", "# \xe4\nmasterauth: p\xe4ss\n")}).masterauth ==
+        "p\xe4ss");
 }
 
 TEST_CASE("a secret's value is in no message") {
@@ -258,27 +284,27 @@ TEST_CASE("a value is the text that one sees") {
   const auto password = [&directory](const std::string& text) {
     return Loaded({directory.Write("h.yaml", "requirepass: " + text + "\nport: 1\n")}).requirepass;
   };
-  for (const char* text : {"!S3cret",  "&S3cret",
-                           "*S3cret",  "%S3cret",
-                           "@S3cret",  "`S3cret`",
-                           "|S3cret",  ">S3cret",
-                           "|",        ">",
-                           "!",        "*",
-                           "&",        "-",
-                           "- x",      "? x",
-                           ",x",       "]x",
-                           "}x",       "pa#ss",
-                           "a: b",     "a:",
-                           "it's",     "a\"b",
-                           "C:\\path", "a, b",
-                           "0x10",     "1_000",
-                           "010",      "1e3",
-                           "yes",      "no",
-                           "on",       "off",
-                           "=",        "<<",
-                           "a\tb",     "\xc3\xb6 \xe2\x82\xac",
-                           "p\xe4ss",  "a {b} [c]",
-                           "--- x",    "..."}) {
+  for (const char* text : {"!S3cret",   "&S3cret",
+                           "*S3cret",   "%S3cret",
+                           "@S3cret",   "`S3cret`",
+                           "|S3cret",   ">S3cret",
+                           "|",         ">",
+                           "!",         "*",
+                           "&",         "-",
+                           "- x",       "? x",
+                           ",x",        "]x",
+                           "}x",        "pa#ss",
+                           "a: b",      "a:",
+                           "it's",      "a\"b",
+                           "C:\\path",  "a, b",
+                           "0x10",      "1_000",
+                           "010",       "1e3",
+                           "yes",       "no",
+                           "on",        "off",
+                           "=",         "<<",
+                           "a\tb",      "\xc3\xb6 \xe2\x82\xac",
+                           "a {b} [c]", "--- x",
+                           "..."}) {
     CAPTURE(text);
     CHECK(password(text) == text);
     CHECK(password(std::string(text) + "   # of the clients") == text);
@@ -355,6 +381,16 @@ TEST_CASE("--check-config looks at the users' rules, too") {
   CHECK(Fault({"--check-config", "--users", "user al on >x ~* +@all"}).empty());
 }
 
+static std::string InUtf16(std::u16string_view text, bool is_little) {
+  std::string bytes;
+  for (const char16_t unit : text) {
+    const char low = static_cast<char>(unit & 0xff);
+    const char high = static_cast<char>(unit >> 8);
+    bytes += is_little ? std::string{low, high} : std::string{high, low};
+  }
+  return bytes;
+}
+
 TEST_CASE("a file may come from Windows") {
   const TemporaryDirectory directory;
   const std::string text =
@@ -368,17 +404,31 @@ TEST_CASE("a file may come from Windows") {
   check(text);
   check("\xef\xbb\xbf" + text);
   check("# old\rrequirepass: \"p\xc3\xb6\xe2\x82\xac\xf0\x9f\x98\x80\"\rbind: *\rport: 5\r");
-  std::string little = "\xff\xfe";
-  std::string big = "\xfe\xff";
-  for (const char16_t unit : std::u16string_view(
-           u"requirepass: \"p\u00f6\u20ac\U0001f600\"\r\nbind:\r\n- *\r\nport: 5\r\n")) {
-    const char low = static_cast<char>(unit & 0xff);
-    const char high = static_cast<char>(unit >> 8);
-    little += {low, high};
-    big += {high, low};
+  for (const bool is_little : {true, false}) {
+    check(InUtf16(u"\ufeffrequirepass: \"p\u00f6\u20ac\U0001f600\"\r\nbind:\r\n- *\r\nport: 5\r\n",
+                  is_little));
   }
-  check(little);
-  check(big);
+}
+
+TEST_CASE("values in UTF-16 are read as those in UTF-8") {
+  const TemporaryDirectory directory;
+  for (const bool is_little : {true, false}) {
+    const auto file = [&](std::u16string_view text, const std::string& tail = "") {
+      return directory.Write("h.yaml", InUtf16(text, is_little) + tail);
+    };
+    CHECK(Loaded({file(u"\ufeff# a\rrequirepass: !S3cret # b\r")}).requirepass == "!S3cret");
+    // The bytes of the last two characters are those of a quote and a line end.
+    CHECK(Loaded({file(u"\ufeff---\n  requirepass: a\\n\"'\t\u2200\u0a22")}).requirepass ==
+          "a\\n\"'\t\u2200\u0a22");
+    CHECK(Loaded({file(u"\ufeff")}).port == Config().port);
+    CHECK(Fault({file(u"\ufeff\r\n\r\nprot: 1\r\n")}).contains("h.yaml:3: unknown option 'prot'"));
+    CHECK(Fault({file(u"requirepass: !S3cret\n")}).contains("Save it as UTF-8"));
+    CHECK(Fault({file(u"\ufeffport: 1\n", "x")}).contains("Save it as UTF-8"));
+    CHECK(Fault({file(u"\ufeffport 1\n")}).contains("Save it as UTF-8"));
+    const std::string including = "include " + file(u"\ufeffport 1\n");
+    CHECK(Fault({directory.Write("redis.conf", including)})
+              .contains("h.yaml: it seems to be UTF-16"));
+  }
 }
 
 TEST_CASE("an empty file, or one of comments, changes nothing") {
@@ -489,12 +539,15 @@ TEST_CASE("CONFIG REWRITE survives every option at once") {
   CHECK(Same(Loaded({empty}), config));
 }
 
-TEST_CASE("CONFIG REWRITE keeps a password of any bytes") {
+TEST_CASE("CONFIG REWRITE keeps a password of any bytes, unless the next start would refuse it") {
   Config config;
-  config.requirepass = std::string("\xff\x00\n\xc3\xb6\"'", 7);
+  config.masterauth = std::string("\xff\x00\n\xc3\xb6\"'", 7);
+  config.requirepass = config.masterauth.substr(1);
   const TemporaryDirectory directory;
   const std::string file = directory.Write("h.yaml", RewriteText("", config).value());
-  CHECK(Loaded({file}).requirepass == config.requirepass);
+  CHECK(Same(Loaded({file}), config));
+  config.requirepass = config.masterauth;
+  CHECK(RewriteText("", config).status().message().contains("'requirepass' isn't UTF-8"));
 }
 
 TEST_CASE("CONFIG REWRITE takes a file in any encoding") {
