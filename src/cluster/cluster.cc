@@ -9,6 +9,7 @@
 #include "base/protocol.h"
 #include "base/rng.h"
 #include "cluster/members/join.h"
+#include "net/address.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -24,21 +25,16 @@ constexpr size_t kMostPendingForPrograms = size_t{16} << 20;
 // Hello::data_format.
 constexpr uint32_t kDataFormat = 1;
 
-std::string HostAndPort(const std::string& host, int64_t port) {
-  const bool v6 = host.find(':') != std::string::npos;
-  return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
-}
-
 }  // namespace
 
 std::string Cluster::ClusterAddress(const engine::Config& config) {
   if (!config.cluster_announce.empty()) return config.cluster_announce;
-  return HostAndPort(config.bind.front(), config.cluster_port);
+  return net::JoinAddress(config.bind.front(), config.cluster_port);
 }
 
 std::string Cluster::ClientAddress(const engine::Config& config) {
   if (!config.client_announce.empty()) return config.client_announce;
-  return HostAndPort(config.bind.front(), config.port != 0 ? config.port : config.tls_port);
+  return net::JoinAddress(config.bind.front(), config.port != 0 ? config.port : config.tls_port);
 }
 
 std::string Cluster::EtcdUrl(const engine::Config& config) {

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/glob.h"
 #include "engine/engine.h"
+#include "net/address.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -76,7 +77,7 @@ ClusterSubscribers Sum(std::vector<ClusterSubscribers> parts) {
 // ---- ClusterPrograms
 
 std::string ClusterPrograms::ProgramOf(const engine::Client& client) {
-  std::string program = client.address.substr(0, client.address.rfind(':'));
+  std::string program(net::WithoutPort(client.address));
   program += '\n';
   if (client.user != nullptr) program += client.user->name();
   program += '\n';

@@ -35,8 +35,7 @@ ToldNode TellSelf(const engine::Client& client) {
     record.client_address = Cluster::ClientAddress(core.config());
   } else if (announced.empty() && client.by_http) {
     const int64_t port = core.config().port != 0 ? core.config().port : core.config().tls_port;
-    const std::string& address = client.local_address;
-    record.client_address = address.substr(0, address.rfind(':') + 1) + std::to_string(port);
+    record.client_address = net::JoinAddress(net::HostOfAddress(client.local_address), port);
   }
   if (!announced.empty() && core.config().port != 0) {
     record.tls_port = static_cast<uint16_t>(core.config().tls_port);
@@ -60,7 +59,7 @@ bool CanReach(const engine::Core& core, raft::NodeId node) {
 ToldNode TellAddress(const NodeRecord& record, bool encrypted) {
   ToldNode node;
   node.state = record.state;
-  node.cluster_port = record.cluster_address.substr(record.cluster_address.rfind(':') + 1);
+  node.cluster_port = net::PortOfAddress(record.cluster_address);
   const Result<net::HostPort> address = net::SplitAddress(record.client_address);
   if (!address.ok()) return node;
   node.host = address.value().host;
@@ -71,8 +70,8 @@ ToldNode TellAddress(const NodeRecord& record, bool encrypted) {
   }
   node.etcd_url = record.etcd_url;
   if (const size_t gap = node.etcd_url.find("//:"); gap != std::string::npos) {
-    const bool v6 = node.host.find(':') != std::string::npos;
-    node.etcd_url.insert(gap + 2, v6 ? "[" + node.host + "]" : node.host);
+    node.etcd_url.replace(gap + 2, std::string::npos,
+                          net::JoinAddress(node.host, net::PortOfAddress(record.etcd_url)));
   }
   return node;
 }

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "config/redact.h"
+#include "net/address.h"
 #include "request/errors.h"
 
 namespace holdfast::engine {
@@ -74,8 +75,7 @@ void AuditCommand(const Request& request, const Caller& caller, std::string_view
 void AuditFailedLogin(std::string_view user, std::string_view address, std::string_view means) {
   std::string text = "login by " + ToLower(means);
   // Any stranger can cause these, from as many ports as it likes.
-  const std::string kind =
-      fmt::format("{} {} {}", text, address.substr(0, address.rfind(':')), user);
+  const std::string kind = fmt::format("{} {} {}", text, net::WithoutPort(address), user);
   LogAudit(
       kind,
       {{"user", std::string(user)}, {"address", std::string(address)}, {"outcome", "WRONGPASS"}},

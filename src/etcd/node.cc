@@ -13,6 +13,7 @@
 #include "etcd/port.h"
 #include "etcd/rights.h"
 #include "etcd/services.h"
+#include "net/address.h"
 
 namespace holdfast::etcd {
 namespace {
@@ -76,9 +77,7 @@ void Members(Call& call, pb::Nothing&) {
     pb::Member* const member = response.add_members();
     member->set_id(node.id);
     member->set_name(cluster::FormatId(node.id));
-    const bool v6 = node.host.find(':') != std::string::npos;
-    member->add_peerurls(
-        fmt::format("holdfast://{}:{}", v6 ? "[" + node.host + "]" : node.host, node.cluster_port));
+    member->add_peerurls("holdfast://" + net::JoinAddress(node.host, node.cluster_port));
     if (!node.etcd_url.empty()) member->add_clienturls(node.etcd_url);
     member->set_islearner(node.state == cluster::NodeState::kJoining);
   }

@@ -1,6 +1,7 @@
 #include "net/address.h"
 
 #include <arpa/inet.h>
+#include <fmt/format.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/un.h>
@@ -82,16 +83,11 @@ Result<HostPort> SplitAddress(const std::string& address) {
   const Status malformed = Status::InvalidArgument(
       "'" + address +
       "' is not an address with a port (10.0.0.1:16379, [::1]:16379, node-1:16379)");
-  const size_t colon = address.rfind(':');
-  if (colon == std::string::npos) return malformed;
   HostPort split;
-  split.host = address.substr(0, colon);
-  const bool bracketed =
-      split.host.size() >= 2 && split.host.front() == '[' && split.host.back() == ']';
-  if (bracketed) split.host = split.host.substr(1, split.host.size() - 2);
+  split.host = HostOfAddress(address);
+  const bool bracketed = address.starts_with('[');
   uint64_t port = 0;
-  if (!ParseUint64(std::string_view(address).substr(colon + 1), &port) || port == 0 ||
-      port > UINT16_MAX) {
+  if (!ParseUint64(PortOfAddress(address), &port) || port == 0 || port > UINT16_MAX) {
     return malformed;
   }
   split.port = static_cast<uint16_t>(port);
@@ -100,6 +96,27 @@ Result<HostPort> SplitAddress(const std::string& address) {
                                  : !bracketed && IsHostName(split.host);
   if (!fits) return malformed;
   return split;
+}
+
+std::string JoinAddress(std::string_view host, std::string_view port) {
+  return host.contains(':') ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);
+}
+
+std::string JoinAddress(std::string_view host, int64_t port) {
+  return JoinAddress(host, std::to_string(port));
+}
+
+std::string_view WithoutPort(std::string_view address) {
+  return address.substr(0, address.rfind(':'));
+}
+
+std::string_view HostOfAddress(std::string_view address) {
+  const std::string_view host = WithoutPort(address);
+  return host.starts_with('[') && host.ends_with(']') ? host.substr(1, host.size() - 2) : host;
+}
+
+std::string_view PortOfAddress(std::string_view address) {
+  return address.substr(std::min(WithoutPort(address).size() + 1, address.size()));
 }
 
 }  // namespace holdfast::net

@@ -51,5 +51,14 @@ struct HostPort {
 // "10.0.0.1:7379", "[::1]:7379", "node-1.example:7379". InvalidArgument for everything else, port 0
 // included.
 Result<HostPort> SplitAddress(const std::string& address);
+// The reverse: an IPv6 address gets its brackets. Checks nothing.
+std::string JoinAddress(std::string_view host, std::string_view port);
+std::string JoinAddress(std::string_view host, int64_t port);
+
+// The parts of an address that needs no check, such as a connection's, which may also be
+// "/run/holdfast.sock:0". Of "[::1]:7379" they are "[::1]", "::1" and "7379".
+std::string_view WithoutPort(std::string_view address);
+std::string_view HostOfAddress(std::string_view address);
+std::string_view PortOfAddress(std::string_view address);
 
 }  // namespace holdfast::net

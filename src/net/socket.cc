@@ -21,12 +21,12 @@ std::string FormatAddress(const sockaddr* address) {
   if (address->sa_family == AF_INET) {
     const auto* v4 = reinterpret_cast<const sockaddr_in*>(address);
     inet_ntop(AF_INET, &v4->sin_addr, host, sizeof host);
-    return std::string(host) + ":" + std::to_string(ntohs(v4->sin_port));
+    return JoinAddress(host, ntohs(v4->sin_port));
   }
   if (address->sa_family == AF_INET6) {
     const auto* v6 = reinterpret_cast<const sockaddr_in6*>(address);
     inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof host);
-    return "[" + std::string(host) + "]:" + std::to_string(ntohs(v6->sin6_port));
+    return JoinAddress(host, ntohs(v6->sin6_port));
   }
   const auto* local = reinterpret_cast<const sockaddr_un*>(address);
   const bool has_path = address->sa_family == AF_UNIX && local->sun_path[0] != '\0';

@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "cluster/cut.h"
 #include "data/source_record.h"
+#include "net/address.h"
 #include "partition/partition.h"
 #include "redis/give_back.h"
 #include "redis/snapshot_file.h"
@@ -420,7 +421,7 @@ Result<ReplicaFeeds::Replica> ReplicaFeeds::Find(std::string_view host, uint16_t
   for (const FeedPtr& feed : feeds_) {
     const engine::Client* client = ClientOf(*feed);
     if (client == nullptr || feed->phase != Phase::kStream) continue;
-    const std::string ip = client->address.substr(0, client->address.rfind(':'));
+    const std::string ip(net::HostOfAddress(client->address));
     const std::string& own = client->replica->host.empty() ? ip : client->replica->host;
     if (!host.empty() && (client->replica->port != port || (host != own && host != ip))) continue;
     if (found.has_value()) {

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "net/address.h"
 #include "partition/partition.h"
 #include "redis/give_back.h"
 #include "redis/index_requests.h"
@@ -40,18 +41,14 @@ std::string_view ValueOf(std::string_view info, std::string_view name) {
 
 // "host:port" of the master that a replica names in INFO.
 std::string MasterOf(std::string_view info) {
-  const std::string host(ValueOf(info, "\nmaster_host:"));
-  const bool is_v6 = host.find(':') != std::string::npos;
-  return (is_v6 ? "[" + host + "]" : host) + ":" + std::string(ValueOf(info, "\nmaster_port:"));
+  return net::JoinAddress(ValueOf(info, "\nmaster_host:"), ValueOf(info, "\nmaster_port:"));
 }
 
 }  // namespace
 
 ServerLogin LoginAt(const engine::Core& core, const std::string& host, uint16_t port) {
   const engine::Config& config = core.config();
-  const bool is_v6 = host.find(':') != std::string::npos;
-  return {(is_v6 ? "[" + host + "]" : host) + ":" + std::to_string(port), config.masteruser,
-          config.masterauth};
+  return {net::JoinAddress(host, port), config.masteruser, config.masterauth};
 }
 
 std::unique_ptr<net::TlsStream> EncryptionFor(const engine::Core& core, const net::TlsSlot& tls) {

@@ -62,8 +62,7 @@ std::string AddressOf(const engine::Config& config) {
     return host.starts_with("127.") || host == "::1" || host == "localhost";
   });
   const std::string& host = local == hosts.end() ? hosts.front() : *local;
-  const std::string port = std::to_string(config.port != 0 ? config.port : config.tls_port);
-  return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
+  return net::JoinAddress(host, config.port != 0 ? config.port : config.tls_port);
 }
 
 Result<std::unique_ptr<net::TlsStream>> DialWithTls(bool tls, const engine::Config& config) {

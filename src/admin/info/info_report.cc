@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "cluster/cluster.h"
 #include "cluster/topology.h"
+#include "net/address.h"
 #include "partition/wait/counted_copies.h"
 #include "redis/replica_feed.h"
 
@@ -107,11 +108,10 @@ void ReadClients(const Core& core, CoreReport* report) {
     if (!client->watched.empty()) ++report->watching_clients;
     if (client->subscribed()) ++report->subscribed_clients;
     if (const engine::ReplicaState* replica = client->replica.get(); replica && replica->fed) {
-      const std::string& address = client->address;
+      const std::string ip(net::HostOfAddress(client->address));
       report->redis_replicas.push_back(
-          {replica->host.empty() ? address.substr(0, address.rfind(':')) : replica->host,
-           replica->port, replica->online, replica->behind,
-           (core.clock().MonotonicMs() - replica->acknowledged_ms) / 1000,
+          {replica->host.empty() ? ip : replica->host, replica->port, replica->online,
+           replica->behind, (core.clock().MonotonicMs() - replica->acknowledged_ms) / 1000,
            ServicesOf(core).replica_feeds->IsHoldfast(id)});
     }
   }

@@ -75,6 +75,16 @@ TEST_CASE("addresses have a port, and a host that is numeric or a name") {
   CHECK(ParseHost("127.0.0.1").value().port() == 0);
 }
 
+TEST_CASE("an address is joined from its host and port, and cut into them") {
+  CHECK(JoinAddress("node-1", 7379) == "node-1:7379");
+  CHECK(JoinAddress("::1", "7379") == "[::1]:7379");
+  CHECK(WithoutPort("[::1]:7379") == "[::1]");
+  CHECK(HostOfAddress("[::1]:7379") == "::1");
+  CHECK(HostOfAddress("/run/a:b.sock:0") == "/run/a:b.sock");
+  CHECK(PortOfAddress("[::1]:7379") == "7379");
+  CHECK(PortOfAddress("node-1").empty());
+}
+
 TEST_CASE("connects to a name, and says which one isn't known") {
   Server server;
   Attempt attempt(&server.loop, "localhost:" + std::to_string(server.port));
