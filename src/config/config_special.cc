@@ -1,7 +1,6 @@
 // The options that are read and shown by functions of their own.
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_join.h>
-#include <absl/strings/strip.h>
 
 #include <algorithm>
 #include <charconv>
@@ -14,6 +13,7 @@
 #include "config/config_values.h"
 #include "data/store/record.h"
 #include "net/address.h"
+#include "net/url.h"
 #include "request/key_events.h"
 
 namespace holdfast::engine {
@@ -164,10 +164,9 @@ std::string GetUnixsocketperm(const Config& config) {
 }
 
 Status SetEtcdAnnounce(Config* config, std::string_view text) {
-  absl::string_view address(text.data(), text.size());
-  const bool is_url =
-      (absl::ConsumePrefix(&address, "http://") || absl::ConsumePrefix(&address, "https://")) &&
-      net::SplitAddress(std::string(address)).ok();
+  const std::optional<net::Url> url = net::ParseUrl(text);
+  const bool is_url = url.has_value() && url->IsHttp() && !url->has_login && url->target.empty() &&
+                      net::SplitAddress(std::string(url->authority)).ok();
   if (!text.empty() && !is_url) {
     return Status::InvalidArgument("a URL with a port is expected, such as http://10.0.0.1:2379");
   }

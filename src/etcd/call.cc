@@ -6,6 +6,7 @@
 #include "engine/engine.h"
 #include "etcd/connection.h"
 #include "etcd/port.h"
+#include "net/url.h"
 
 namespace holdfast::etcd {
 namespace {
@@ -44,7 +45,7 @@ void Call::TakeHeader(std::string_view name, std::string_view value) {
   value = value.substr(0, kLongestHeader);
   if (name == ":path") {
     path_ = value.substr(0, value.find('?'));
-    query_ = value.substr(std::min(path_.size() + 1, value.size()));
+    query_ = value.substr(path_.size());
   } else if (name == ":method") {
     is_post_ = value == "POST";
   } else if (name == "content-type") {
@@ -60,13 +61,9 @@ void Call::TakeHeader(std::string_view name, std::string_view value) {
 }
 
 bool Call::HasParameter(std::string_view name, std::string_view value) const {
-  for (std::string_view rest = query_; !rest.empty();) {
-    const std::string_view one = rest.substr(0, rest.find('&'));
-    rest.remove_prefix(std::min(one.size() + 1, rest.size()));
-    if (one.substr(0, one.find('=')) != name) continue;
-    if (value.empty() || one.substr(std::min(name.size() + 1, one.size())) == value) return true;
-  }
-  return false;
+  return std::ranges::any_of(net::QueryParameters(query_), [&](const auto& parameter) {
+    return parameter.first == name && (value.empty() || parameter.second == value);
+  });
 }
 
 void Call::Begin() {

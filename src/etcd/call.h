@@ -150,7 +150,7 @@ class Call : public std::enable_shared_from_this<Call> {
   engine::InternalClient client_;
 
   std::string path_;
-  std::string query_;
+  std::string query_;  // with its question mark
   std::string token_;
   bool is_post_ = false;
   bool is_grpc_ = false;

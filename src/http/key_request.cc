@@ -4,6 +4,7 @@
 
 #include "base/numbers.h"
 #include "http/answer.h"
+#include "net/url.h"
 
 namespace holdfast::http {
 namespace {
@@ -44,7 +45,7 @@ Status KeyRequest::Parse() {
   if (puts && !request_.Header("Content-Range").empty()) {
     return Status::InvalidArgument("ERR PUT takes the whole value: leave out Content-Range");
   }
-  for (const auto& [name, value] : request_.Parameters()) {
+  for (const auto& [name, value] : net::QueryParameters(request_.target)) {
     const bool may_expire = puts && expiry_.empty();
     if (name == "db" && !database_.has_value()) {
       database_ = value;

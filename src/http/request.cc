@@ -1,55 +1,21 @@
 #include "http/request.h"
 
-#include <absl/strings/str_split.h>
-
-#include <charconv>
-
 #include "base/numbers.h"
 #include "http/answer.h"
+#include "net/url.h"
 
 namespace holdfast::http {
 namespace {
 
 // Takes scheme and host off a target in the absolute form (RFC 9112, section 3.2.2).
 std::string_view WithoutOrigin(std::string_view target) {
-  for (const std::string_view scheme : {"http://", "https://"}) {
-    if (!EqualsIgnoreCase(target.substr(0, scheme.size()), scheme)) continue;
-    const size_t path = target.find_first_of("/?", scheme.size());
-    return path != std::string_view::npos && target[path] == '/' ? target.substr(path) : "/";
-  }
-  return target;
+  const std::optional<net::Url> url =
+      target.starts_with('/') ? std::nullopt : net::ParseUrl(target);
+  if (!url.has_value() || !url->IsHttp()) return target;
+  return url->target.starts_with('/') ? url->target : "/";
 }
 
 }  // namespace
-
-std::string_view Request::Query() const {
-  const size_t mark = target.find('?');
-  return mark == std::string_view::npos ? std::string_view() : target.substr(mark + 1);
-}
-
-std::vector<std::pair<std::string, std::string>> Request::Parameters() const {
-  std::vector<std::pair<std::string, std::string>> parameters;
-  for (const auto parameter : absl::StrSplit(std::string(Query()), '&', absl::SkipEmpty())) {
-    const std::pair<std::string, std::string> sides =
-        absl::StrSplit(parameter, absl::MaxSplits('=', 1));
-    parameters.emplace_back(ToLower(sides.first), Unescaped(sides.second));
-  }
-  return parameters;
-}
-
-std::string Unescaped(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    uint8_t byte = 0;
-    const std::string_view digits = text.substr(i + 1, 2);
-    const bool is_escape =
-        text[i] == '%' && digits.size() == 2 &&
-        std::from_chars(digits.data(), digits.data() + 2, byte, 16).ptr == digits.data() + 2;
-    out += is_escape ? static_cast<char>(byte) : text[i];
-    if (is_escape) i += 2;
-  }
-  return out;
-}
 
 RequestReader::RequestReader(Stream* stream, int64_t ms) : stream_(stream) {
   stream_->Begin(ms, net::kMostHttpHeadBytes);
@@ -77,7 +43,7 @@ bool RequestReader::ReadHead(Response* response) {
   // Also of a refused request, since the answer depends on its method.
   static_cast<net::HttpHead&>(request_) = reader_.head();
   request_.target = WithoutOrigin(request_.target.substr(0, request_.target.find('#')));
-  request_.path = Unescaped(request_.target.substr(0, request_.target.find('?')));
+  request_.path = net::PercentDecoded(request_.target.substr(0, request_.target.find('?')));
   return reader_.has_head() || Refuse(response);
 }
 

@@ -4,9 +4,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
-#include <string_view>
-#include <utility>
-#include <vector>
 
 #include "http/response.h"
 #include "http/stream.h"
@@ -18,16 +15,9 @@ namespace holdfast::http {
 struct Request : net::HttpHead {
   std::string path;  // "/get/a b"
 
-  // What follows the question mark.
-  std::string_view Query() const;
-  // The query's names, in lower case, and their unescaped values.
-  std::vector<std::pair<std::string, std::string>> Parameters() const;
   // Upstash's format makes no difference between the two.
   bool IsPostOrPut() const { return method == "POST" || method == "PUT"; }
 };
-
-// With a byte for each %XX.
-std::string Unescaped(std::string_view text);
 
 // Reads one request. The thread of its connection only.
 class RequestReader {

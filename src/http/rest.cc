@@ -16,6 +16,7 @@
 #include "http/json_commands.h"
 #include "http/key_request.h"
 #include "net/address.h"
+#include "net/url.h"
 #include "request/command.h"
 
 namespace holdfast::http {
@@ -36,13 +37,10 @@ constexpr size_t kLargeAnswers = 4;
 // The client of the connection that this thread serves.
 thread_local std::unique_ptr<Link> thread_link;
 
-// The host of "example.com:8080", "[::1]:8080" or "https://example.com".
-std::string HostOf(std::string_view text) {
-  if (const size_t scheme = text.find("://"); scheme != std::string_view::npos) {
-    text.remove_prefix(scheme + 3);
-  }
-  if (text.starts_with('[')) return std::string(text.substr(1, text.find(']') - 1));
-  return absl::AsciiStrToLower(std::string(text.substr(0, text.find(':'))));
+// The host of "https://example.com:8080", in lower case. Empty: the text is no URL.
+std::string HostOfOrigin(std::string_view text) {
+  const std::optional<net::Url> url = net::ParseUrl(text);
+  return url.has_value() ? ToLower(url->host) : std::string();
 }
 
 // "/set/key/value?EX=100": the words of a command, with the body behind those of the path.
@@ -52,7 +50,7 @@ std::vector<std::string> CommandIn(std::string_view target, std::string_view bod
   const auto add = [&words](std::string_view text, std::string_view between) {
     for (size_t begin = 0; begin <= text.size();) {
       const size_t next = std::min(text.find_first_of(between, begin), text.size());
-      words.push_back(Unescaped(text.substr(begin, next - begin)));
+      words.push_back(net::PercentDecoded(text.substr(begin, next - begin)));
       begin = next + 1;
     }
   };
@@ -78,7 +76,9 @@ Result<ChangesWish> WishIn(const Request& request) {
   ChangesWish wish;
   wish.prefix = request.path.substr(kChangesPath.size());
   wish.base64 = request.Header("Upstash-Encoding") == "base64";
-  for (const auto& [name, value] : request.Parameters()) RETURN_IF_ERROR(wish.Take(name, value));
+  for (const auto& [name, value] : net::QueryParameters(request.target)) {
+    RETURN_IF_ERROR(wish.Take(name, value));
+  }
   // A reader that comes back asks for the same address.
   const std::string last(request.Header("Last-Event-ID"));
   if (!last.empty()) RETURN_IF_ERROR(wish.Take("after", last));
@@ -181,8 +181,8 @@ void Rest::Leave() { thread_link.reset(); }
 std::string Rest::WhyForeign(const Request& request) const {
   // Only browsers send it, and with each POST.
   if (request.Header("Origin").empty()) return {};
-  const std::string host = HostOf(request.Header("Host"));
-  if (HostOf(request.Header("Origin")) != host) {
+  const std::string host = HostOfOrigin("http://" + std::string(request.Header("Host")));
+  if (host.empty() || HostOfOrigin(request.Header("Origin")) != host) {
     return "ERR a web page of another site has sent this";
   }
   // Any site can give an address of this machine to a name of its own.

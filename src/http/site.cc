@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <string>
@@ -15,6 +16,7 @@
 #include "http/ask.h"
 #include "http/console.h"
 #include "http/health.h"
+#include "net/url.h"
 
 namespace holdfast::http {
 namespace {
@@ -26,9 +28,8 @@ constexpr int64_t kReadyMs = 2'000;
 constexpr int64_t kMetricsMs = 9'000;
 
 bool IsVerbose(const Request& request) {
-  const std::string query = "&" + std::string(request.Query()) + "&";
-  return query.find("&verbose&") != std::string::npos ||
-         query.find("&verbose=") != std::string::npos;
+  return std::ranges::any_of(net::QueryParameters(request.target),
+                             [](const auto& parameter) { return parameter.first == "verbose"; });
 }
 
 void AnswerChecks(std::string_view page, const std::vector<HealthCheck>& checks,

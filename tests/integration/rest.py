@@ -168,6 +168,7 @@ def web_pages_of_others_cant_use_it():
         ("redis.example.com", "https://redis.example.com", 200),
         (f"localhost:{port}", "https://evil.example.com", 403),
         (f"localhost:{port}", "null", 403),
+        ("[", "null", 403),  # neither has a host
         ("evil.example.com", "http://evil.example.com", 403),  # a name that was given this address
     ):
         headers = server.headers(Host=host) | ({"Origin": origin} if origin else {})

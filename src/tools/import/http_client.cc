@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "net/connector.h"
+#include "net/url.h"
 
 namespace holdfast::server {
 namespace {
@@ -15,14 +16,13 @@ constexpr uint64_t kHttpSendMs = 5000;
 }  // namespace
 
 HttpClient::HttpClient(std::string_view url, net::TlsOptions tls) {
-  if (url.starts_with("https://")) tls_ = std::move(tls);
-  if (!tls_.has_value() && !url.starts_with("http://")) return;
-  authority_ = url.substr(url.find("//") + 2);
-  const bool has_port = authority_.find(':') != std::string::npos && !authority_.ends_with(']');
-  const std::string address = authority_ + (has_port ? "" : tls_.has_value() ? ":443" : ":80");
-  const Result<net::HostPort> place = net::SplitAddress(address);
-  if (!place.ok()) return;
-  host_ = place.value().host;
+  const std::optional<net::Url> parts = net::ParseUrl(url);
+  if (!parts.has_value() || !parts->IsHttp() || parts->has_login || !parts->target.empty()) return;
+  if (parts->scheme == "https") tls_ = std::move(tls);
+  const std::string address = parts->Address(tls_.has_value() ? 443 : 80);
+  if (!net::SplitAddress(address).ok()) return;
+  authority_ = parts->authority;
+  host_ = parts->host;
   if (tls_.has_value() && !tls_->cert_file.empty()) {
     net::TlsOptions own = *tls_;
     own.ca_cert_file.clear();  // Connect reports that file

@@ -93,7 +93,8 @@ TEST_CASE("the URLs of the HTTP client") {
   for (const char* url : {"http://a", "https://a.example:1", "http://[::1]", "http://[::1]:1"}) {
     CHECK(HttpClient(url, {}).is_valid());
   }
-  for (const char* url : {"a:1", "tcp://a:1", "http://", "http://a:99999999999", "http://a:1/b"}) {
+  for (const char* url :
+       {"a:1", "tcp://a:1", "http://", "http://a:99999999999", "http://a:1/b", "http://ann@a:1"}) {
     CHECK_FALSE(HttpClient(url, {}).is_valid());
   }
 }

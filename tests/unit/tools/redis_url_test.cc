@@ -33,13 +33,16 @@ TEST_CASE("redis url: user, password and database") {
   CHECK(url.database == 3);
   CHECK(Parsed("redis://ann@host").login.user == "ann");
   CHECK(Parsed("redis://:100%@host/").login.password == "100%");
+  CHECK(Parsed("redis://:a/b?c#d^ [\xc3\xa4]@cache_1").login.password == "a/b?c#d^ [\xc3\xa4]");
+  CHECK(Parsed("redis://[fe80::1%1]/0").login.address == "[fe80::1%1]:6379");
+  CHECK(Parsed("unix://:pw@/run/a%20b.sock?db=2").login.address == "/run/a b.sock");
 }
 
 TEST_CASE("redis url: errors don't repeat passwords") {
   for (const std::string text :
        {"", "host:6379", "http://u:secret@host", "redis://u:secret@", "redis://u:secret@host:port",
         "redis://u:secret@host/x", "redis://u:secret@host?db=1", "redis://host?password=secret",
-        "redis://u:pass/secret"}) {
+        "redis://u:pass/secret", "redis://host/0#secret", "redis://u:secret@host:0"}) {
     const Result<RedisUrl> url = ParseRedisUrl(text);
     REQUIRE_MESSAGE(!url.ok(), text);
     CHECK(url.status().message().find("secret") == std::string::npos);
