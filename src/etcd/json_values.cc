@@ -1,15 +1,14 @@
 #include "etcd/json_values.h"
 
-#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
 
 #include <algorithm>
-#include <charconv>
+#include <span>
 #include <string_view>
-#include <vector>
 
 #include "base/numbers.h"
+#include "base/simdjson.h"
 
 namespace holdfast::etcd {
 namespace {
@@ -20,38 +19,7 @@ using google::protobuf::FieldDescriptor;
 constexpr size_t kDeepestJson = 256;  // protobuf takes 100 objects inside each other
 constexpr size_t kLongestQuotedName = 40;
 
-// An object or a list that has begun.
-struct JsonLevel {
-  const Descriptor* type = nullptr;        // of an object; null: a list, or of an unknown field
-  const FieldDescriptor* field = nullptr;  // whose value comes next; null: it is unknown
-  bool is_at_name = false;
-};
-
-// The text of a string without its quotes. Names and base64 are ASCII, so any other character that
-// is escaped becomes a question mark.
-std::string Unescaped(std::string_view raw) {
-  constexpr std::string_view kLetters = "bfnrtv";
-  constexpr std::string_view kMeanings = "\b\f\n\r\t\v";
-  std::string text;
-  for (size_t i = 0; i < raw.size(); ++i) {
-    if (raw[i] != '\\' || i + 1 == raw.size()) {
-      text += raw[i];
-    } else if (raw[++i] == 'u') {
-      const std::string_view digits = raw.substr(i + 1, 4);
-      unsigned code = 0;
-      const char* const end = digits.data() + digits.size();
-      const bool is_whole = std::from_chars(digits.data(), end, code, 16).ptr - digits.data() == 4;
-      text += is_whole && code < 0x80 ? static_cast<char>(code) : '?';
-      i += digits.size();
-    } else {
-      const size_t letter = kLetters.find(raw[i]);
-      text += letter == std::string_view::npos ? raw[i] : kMeanings[letter];
-    }
-  }
-  return text;
-}
-
-const FieldDescriptor* FieldNamed(const Descriptor* type, const std::string& name) {
+const FieldDescriptor* FieldNamed(const Descriptor* type, std::string_view name) {
   for (int i = 0; type != nullptr && i < type->field_count(); ++i) {
     const FieldDescriptor* const field = type->field(i);
     if (field->name() == name || field->json_name() == name) return field;
@@ -60,7 +28,7 @@ const FieldDescriptor* FieldNamed(const Descriptor* type, const std::string& nam
 }
 
 // Empty when `name` is a value of the field's enum, or the number of one.
-std::string WhyNoValueOf(const FieldDescriptor& field, const std::string& name) {
+std::string WhyNoValueOf(const FieldDescriptor& field, std::string_view name) {
   const google::protobuf::EnumDescriptor& type = *field.enum_type();
   int64_t number = 0;
   const bool is_number = ParseInt64(name, &number);
@@ -74,80 +42,71 @@ std::string WhyNoValueOf(const FieldDescriptor& field, const std::string& name) 
                      name.substr(0, kLongestQuotedName), field.name(), names);
 }
 
-// Rewrites the string whose quotes are at `open` and `close`. Blanks fill what it gets shorter by.
-void TidyBase64(std::string* json, size_t open, size_t close) {
+// Rewrites `token`, a string in its quotes that stands for `text`. Blanks fill what it gets shorter
+// by.
+void TidyBase64(std::string text, std::span<char> token) {
   constexpr std::string_view kDigits =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string_view text = std::string_view(*json).substr(open + 1, close - open - 1);
-  if (text.find('\\') != std::string_view::npos) {
-    std::string plain = Unescaped(text);
-    std::erase_if(plain, [](char c) { return c == '\n' || c == '\r'; });
-    // These are no base64, and would end the string.
-    if (plain.find_first_of("\"'\\") != std::string::npos) return;
-    const size_t size = plain.size();
-    plain.append(1, (*json)[close]).resize(close - open, ' ');
-    std::ranges::copy(plain, json->data() + open + 1);
-    text = text.substr(0, size);
+  if (text.contains('\n') || text.contains('\r')) {
+    std::erase_if(text, [](char c) { return c == '\n' || c == '\r'; });
   }
+  // These are no base64, and would end the string.
+  if (text.contains('"') || text.contains('\\')) return;
   const size_t digits = text.find_last_not_of('=') + 1;
-  if (digits % 4 < 2) return;
-  // A last group of two digits has four spare bits, one of three has two.
-  const size_t spare = digits % 4 == 2 ? 0xf : 0x3;
-  char& last = (*json)[open + digits];
-  if (const size_t value = kDigits.find(last); value != std::string_view::npos) {
-    last = kDigits[value & ~spare];
+  if (digits % 4 >= 2) {
+    // A last group of two digits has four spare bits, one of three has two.
+    const size_t spare = digits % 4 == 2 ? 0xf : 0x3;
+    const size_t value = kDigits.find(text[digits - 1]);
+    if (value != std::string_view::npos) text[digits - 1] = kDigits[value & ~spare];
   }
+  std::ranges::copy(text, token.begin() + 1);
+  token[text.size() + 1] = '"';
+  std::ranges::fill(token.subspan(text.size() + 2), ' ');
 }
 
-// The place of the quote that ends the string at `open`; npos without one.
-size_t FindClosingQuote(std::string_view json, size_t open) {
-  for (size_t at = open; (at = json.find(json[open], at + 1)) != std::string_view::npos;) {
-    const size_t backslashes = at - 1 - json.find_last_not_of('\\', at - 1);
-    if (backslashes % 2 == 0) return at;
+// Goes through `value`, a part of `json`, and returns why it is refused, or nothing. An object is
+// a message of `type`, and a string a value of `field`; null: that is unknown. Throws
+// simdjson_error.
+std::string PrepareJsonValue(simdjson::ondemand::value value, const Descriptor* type,
+                             const FieldDescriptor* field, size_t depth, std::string* json) {
+  using simdjson::ondemand::json_type;
+  if (depth == kDeepestJson) return "the JSON is nested too deeply";
+  const json_type kind = value.type();
+  if (kind == json_type::object) {
+    for (simdjson::ondemand::field member : value.get_object()) {
+      const FieldDescriptor* const named = FieldNamed(type, member.unescaped_key());
+      const Descriptor* const inner = named == nullptr ? nullptr : named->message_type();
+      std::string why = PrepareJsonValue(member.value(), inner, named, depth + 1, json);
+      if (!why.empty()) return why;
+    }
+  } else if (kind == json_type::array) {
+    for (simdjson::ondemand::value item : value.get_array()) {
+      std::string why = PrepareJsonValue(item, type, field, depth + 1, json);
+      if (!why.empty()) return why;
+    }
+  } else if (kind == json_type::string && field != nullptr) {
+    const std::string_view token = value.raw_json_token();
+    const std::string_view text = value.get_string();
+    if (field->type() == FieldDescriptor::TYPE_ENUM) return WhyNoValueOf(*field, text);
+    if (field->type() == FieldDescriptor::TYPE_BYTES) {
+      // The parser has passed these bytes, and doesn't come back to them.
+      TidyBase64(std::string(text), {json->data() + (token.data() - json->data()), token.size()});
+    }
   }
-  return std::string_view::npos;
-}
-
-bool IsOfBareName(char c) {
-  return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '_' || c == '$';
+  return {};
 }
 
 }  // namespace
 
-// Protobuf also takes single quotes, and names without quotes.
 bool PrepareJson(const Descriptor* type, std::string* json, std::string* why) {
-  std::vector<JsonLevel> levels(1);  // the first one is outside of the message
-  why->clear();
-  for (size_t at = 0; at < json->size() && why->empty(); ++at) {
-    const char c = (*json)[at];
-    JsonLevel& level = levels.back();
-    const FieldDescriptor* const field = level.field;
-    if (c == '{' || c == '[') {
-      const Descriptor* const inner = field == nullptr ? nullptr : field->message_type();
-      levels.push_back(c == '[' ? JsonLevel{.field = field}
-                                : JsonLevel{levels.size() == 1 ? type : inner, nullptr, true});
-      if (levels.size() > kDeepestJson) *why = "the JSON is nested too deeply";
-    } else if (c == '}' || c == ']') {
-      if (levels.size() > 1) levels.pop_back();
-    } else if (c == ',' || c == ':') {
-      level.is_at_name = c == ',' && level.type != nullptr;
-    } else if (c == '"' || c == '\'') {
-      const size_t open = at;
-      at = FindClosingQuote(*json, open);
-      if (at == std::string::npos) break;
-      const std::string_view raw = std::string_view(*json).substr(open + 1, at - open - 1);
-      if (level.is_at_name) {
-        level.field = FieldNamed(level.type, Unescaped(raw));
-      } else if (field != nullptr && field->type() == FieldDescriptor::TYPE_ENUM) {
-        *why = WhyNoValueOf(*field, Unescaped(raw));
-      } else if (field != nullptr && field->type() == FieldDescriptor::TYPE_BYTES) {
-        TidyBase64(json, open, at);
-      }
-    } else if (level.is_at_name && IsOfBareName(c)) {
-      const size_t first = at;
-      while (IsOfBareName((*json)[at + 1])) ++at;
-      level.field = FieldNamed(level.type, json->substr(first, at + 1 - first));
-    }
+  json->reserve(json->size() + simdjson::SIMDJSON_PADDING);
+  try {
+    simdjson::ondemand::parser parser;
+    simdjson::ondemand::document document =
+        parser.iterate(json->data(), json->size(), json->capacity());
+    *why = PrepareJsonValue(document.get_value(), type, nullptr, 0, json);
+  } catch (const simdjson::simdjson_error& error) {
+    *why = fmt::format("invalid JSON: {}", error.what());
   }
   return why->empty();
 }

@@ -14,7 +14,7 @@ class Descriptor;
 namespace holdfast::etcd {
 
 // Checks the names of enums in a message of this type, and rewrites its base64 in the strict form.
-// Other faults are left to the parser. False, with `why`: the message is refused.
+// Faults of other values are left to protobuf. False, with `why`: the message is refused.
 [[nodiscard]] bool PrepareJson(const google::protobuf::Descriptor* type, std::string* json,
                                std::string* why);
 

@@ -128,6 +128,10 @@ def unknown_names_of_enums_are_refused_and_unknown_fields_ignored():
         assert f'unknown value "{name}"' in text and "use one of" in text, text
     for text in (r'{"key":"YQ==","sort_\u006frder":"UP"}', "{key: 'YQ==', sort_order: 'UP'}", r'{"x":"\\","key":"YQ==","sort_order":"UP"}'):
         equal(post(etcd.port, "kv/range", text)[0], 400, text)
+    for text in ("{key: 'YQ=='}", '{"key":"YQ==",}', '{"key":"YQ==","x":[}', '{"key":"YQ==" "x":1}', '{"key":}', '{"key"}'):
+        status, body = post(etcd.port, "kv/deleterange", text)
+        equal((status, body["message"][:12]), (400, "invalid JSON"), text)
+    assert "too deeply" in post(etcd.port, "kv/range", '{"x":' + "[" * 5000 + "]" * 5000 + "}")[1]["message"]
     equal((etcd.keys(), etcd.get("a")["mod_revision"], etcd("auth/role/get", role="app").get("perm")), (["a"], now, None))
 
     strange = {"later": {"result": "ANY", "compare": [{"target": "ANY"}]}, "list": [["ANY"], {"result": "ANY"}], "text": '","result":"ANY'}
@@ -200,7 +204,7 @@ def probes_of_liveness_pass_without_room():
         c("CONFIG", "SET", "maxmemory", 1)
     for path in ("/health", "/health?serializable=true", "/health?exclude=CORRUPT", "/health?exclude=NOSPACES"):
         equal(get(port, path)[0], 503, path)
-    for path in ("/health?exclude=NOSPACE", "/health?exclude=CORRUPT&exclude=NOSPACE&serializable=true", "/readyz/data_corruption"):
+    for path in ("/health?exclude=NOSPACE", "/health?exclude=NO%53PACE", "/health?exclude=CORRUPT&exclude=NOSPACE&serializable=true", "/readyz/data_corruption"):
         equal(get(port, path)[0], 200, path)
     equal([get(port, path)[::2] for path in ("/livez", "/readyz")], [(200, "ok\n")] * 2)
     equal([get(port, path)[2] for path in ("/livez?verbose", "/readyz/non_learner?verbose=1")], ["[+]serializable_read ok\nok\n", "[+]non_learner ok\nok\n"])

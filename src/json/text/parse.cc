@@ -2,13 +2,6 @@
 
 #include <absl/container/flat_hash_map.h>
 
-// Without its assertions, which are in the innermost loops.
-#pragma push_macro("NDEBUG")
-#undef NDEBUG
-#define NDEBUG
-#include <simdjson.h>
-#pragma pop_macro("NDEBUG")
-
 #include <algorithm>
 #include <bit>
 #include <memory>
@@ -16,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/simdjson.h"
 #include "json/text/number.h"
 #include "json/text/text.h"
 
