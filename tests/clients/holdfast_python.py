@@ -25,6 +25,7 @@ import jobs  # noqa: E402
 import redis  # noqa: E402
 import transfers  # noqa: E402
 from holdfast import ChangeLog, ChangesLost, Client, Lock, LockLost, NotDone, Unknown  # noqa: E402
+from holdfast.attempts import addresses_of  # noqa: E402
 from redis.backoff import NoBackoff  # noqa: E402
 from redis.retry import Retry  # noqa: E402
 
@@ -42,7 +43,9 @@ def basics() -> None:
     equal([client.sequence("s"), client.sequence("s", 10), client.sequence("s")], [1, 2, 12])
     nowhere = Client("127.0.0.1:1", timeout_s=0.2, **options)
     fails(NotDone, "no node could do it", nowhere, "INCR", "n")
-    fails(ValueError, "give host:port", Client, "127.0.0.1:port")
+    for wrong in ("127.0.0.1:port", "127.0.0.1:", "127.0.0.1:65536", "::1", "redis://a:1", "a:1/0", "ann@a:1"):
+        fails(ValueError, "give host:port", Client, wrong)
+    equal(addresses_of("a, node_1:7 [::1],[fe80::1%eth0]:7"), [("a", 6379), ("node_1", 7), ("::1", 6379), ("fe80::1%eth0", 7)])
     rotates = Client(["127.0.0.1:1", *ADDRESSES], timeout_s=DEADLINE_S, **options)
     equal([rotates("INCR", "n") for _ in range(6)], [3, 4, 5, 6, 7, 8])
 

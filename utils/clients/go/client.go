@@ -123,7 +123,7 @@ func New(options Options) (*Client, error) {
 }
 
 func withPort(address string) string {
-	if strings.Contains(address, ":") {
+	if _, _, err := net.SplitHostPort(address); err == nil {
 		return address
 	}
 	return address + ":6379"

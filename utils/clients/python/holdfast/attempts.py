@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
+from urllib.parse import urlsplit
 
 import redis
 
@@ -59,12 +60,12 @@ def addresses_of(nodes: str | Iterable[str] | None) -> list[Address]:
 
 
 def _address(node: str) -> Address:
-    host, colon, port = node.rpartition(":")
-    if not colon:
-        return node, 6379
-    if not port.isdigit():
-        raise ValueError(f"{node!r} is no address; give host:port")
-    return host.strip("[]"), int(port)
+    with contextlib.suppress(ValueError):
+        url = urlsplit("//" + node)
+        is_only_address = url.netloc == node and url.username is None and not node.endswith(":")
+        if url.hostname and is_only_address:
+            return url.hostname, 6379 if url.port is None else url.port
+    raise ValueError(f"{node!r} is no address; give host:port, or [::1]:port for IPv6")
 
 
 def redis_options(address: Address, answer_s: float, given: Mapping[str, Any]) -> dict[str, Any]:

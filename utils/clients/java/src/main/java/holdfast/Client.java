@@ -2,6 +2,9 @@ package holdfast;
 
 import holdfast.Nodes.Limits;
 import holdfast.Nodes.Once;
+import java.net.MalformedURLException;
+import java.net.URI;
+import java.net.URL;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -94,13 +97,21 @@ public final class Client implements AutoCloseable {
   }
 
   private static HostAndPort address(String node) {
-    if (!node.contains(":")) {
-      return new HostAndPort(node, 6379);
+    String fault = "'" + node + "' is no address; give host:port, or [::1]:port for IPv6";
+    URL url;
+    try {
+      // URI alone finds no host in a name with an underscore, as containers have them.
+      url = URI.create("http://" + node).toURL();
+    } catch (IllegalArgumentException | MalformedURLException e) {
+      throw new IllegalArgumentException(fault, e);
     }
-    if (!node.matches(".+:\\d{1,5}")) {
-      throw new IllegalArgumentException("'" + node + "' is no address; give host:port");
+    String host = url.getHost();
+    int port = url.getPort() < 0 ? 6379 : url.getPort();
+    boolean isOnlyAddress = node.equals(host) || node.equals(host + ":" + port);
+    if (host.isEmpty() || port > 65535 || !isOnlyAddress) {
+      throw new IllegalArgumentException(fault);
     }
-    return HostAndPort.from(node);
+    return new HostAndPort(host, port);
   }
 
   /**
