@@ -26,6 +26,17 @@ case $group in
   *) echo "usage: $0 [run|cluster|deb|tuned|test|test-full|bench]" >&2; exit 2 ;;
 esac
 
+# `make cluster` only runs utils/cluster, which is in a Debian package, and so works with Debian's Python.
+case $group in
+  tuned | test | test-full | bench)
+    if ! PATH=$here/../.toolchain/bin:$PATH python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
+      echo "The tests and the tuned build need Python 3.15 or later as \`python3\`." >&2
+      echo "With micromamba, \`make toolchain\` installs it. See docs/installing.md#gcc-16-and-python-315" >&2
+      exit 1
+    fi
+    ;;
+esac
+
 release=other
 if [ -r /etc/os-release ]; then
   # shellcheck disable=SC1091

@@ -262,8 +262,6 @@ void Notifier::Notify() {
 
 // ---- NextTurn
 
-// Not in the header: inlined there, gcc 12 takes the move of a function without captures for a use
-// of uninitialized memory.
 NextTurn::NextTurn(EventLoop* loop, absl::AnyInvocable<void()> callback)
     : loop_(loop), callback_(std::move(callback)) {}
 
