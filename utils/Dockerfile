@@ -3,8 +3,10 @@
 #   docker build -f utils/Dockerfile -t holdfast .
 FROM debian:12-slim AS build
 WORKDIR /holdfast
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY deps deps
-RUN deps/install.sh tuned && apt-get install -y --no-install-recommends busybox
+RUN apt-get update && apt-get install -y --no-install-recommends busybox ca-certificates
+RUN deps/toolchain.sh .toolchain && deps/install.sh tuned
 COPY Makefile LICENSE ./
 COPY utils utils
 COPY src src
