@@ -78,7 +78,9 @@ class Contents:
         self.client("SET", "flushed", 1)
         self.client("FLUSHDB")
         self.client("SET", f"{part}:swapped", part)
-        self.client("SWAPDB", 3, 4)
+        # Release 0.1.0 swaps only databases of a single partition.
+        if self.version >= (0, 2):
+            self.client("SWAPDB", 3, 4)
         self.ask_in((3, 4), "GETREV", f"{part}:swapped")
 
     def strings(self, part: str) -> None:
