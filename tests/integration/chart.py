@@ -169,7 +169,7 @@ def a_release_of_the_fourth_chart_is_upgraded_only_when_that_is_harmless():
         rolled_out(api)
         values = {f"key:{i}": os.urandom(100_000) for i in range(500)}
         with kubelet.client(0, password=PASSWORD) as c:
-            equal(c.info("server")["holdfast_version"], "0.4.0")
+            equal(c.info("server")["holdfast_version"], "0.5.0")
             c.pipeline([("SET", key, value) for key, value in ({"greeting": "hello"} | values).items()])
         has_nodes(api, kubelet, 3)
         # As Argo CD would upgrade them if they were a dependency's: it can't look up their name.
@@ -182,7 +182,7 @@ def a_release_of_the_fourth_chart_is_upgraded_only_when_that_is_harmless():
         small = ("--set", "resources.limits.memory=80Mi,resources.requests.memory=80Mi")
         is_refused(api, kubelet, *small, because="a maxmemory of 34mb. Raise resources.limits.memory, or keep today's behaviour with config.maxmemory=0")
         lose(api, kubelet, 0)
-        is_refused(api, kubelet, because="not ready: holdfast-0. The cluster would stop when holdfast-1 is replaced (too few of 3 copies")
+        is_refused(api, kubelet, because="not ready: holdfast-0. The cluster would stop when holdfast-1 is replaced (NOQUORUM ")
         kubelet.lost.clear()
         has_nodes(api, kubelet, 3)
 
@@ -193,7 +193,8 @@ def a_release_of_the_fourth_chart_is_upgraded_only_when_that_is_harmless():
         api.do("helm", "upgrade", "holdfast", CHART, "--reset-values")
         has_nodes(api, kubelet, 3)
         with kubelet.client(2, password=PASSWORD) as c:
-            equal([c.info("server")["holdfast_version"], c.config("maxmemory")], ["0.5.0", str(1440 << 20)])
+            release = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
+            equal([c.info("server")["holdfast_version"], c.config("maxmemory")], [release, str(1440 << 20)])
             assert c("MGET", *values) == list(values.values())
 
         lose(api, kubelet, 1)

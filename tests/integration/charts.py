@@ -6,8 +6,9 @@ from pathlib import Path
 
 import yaml
 from harness import ROOT, temp_dir
-from kube import FOURTH_RELEASE, ZONE_LABEL
+from kube import ZONE_LABEL
 
+FOURTH_RELEASE = "b97f2e69"
 CHART = ROOT / "conf/helm"
 EVERYTHING = f"""
 tls: {{secretName: certificates, authClients: true}}

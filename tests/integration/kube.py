@@ -21,7 +21,6 @@ from images import Container, Namespaces
 PACKAGES = {"helm": ("kubernetes-helm", "4"), "kubectl": ("kubernetes-client", "1.34")}
 CORE = "/api/v1/namespaces/default"
 OPENSHIFT_USER = 1000680000
-FOURTH_RELEASE = "b97f2e69"
 ZONE_LABEL = "topology.kubernetes.io/zone"
 
 
@@ -34,9 +33,10 @@ def program(name: str) -> str:
 
 @functools.cache
 def binary_of(image: str) -> Path:
+    """The image that the chart of 0.4.0 names has the previous release, since no older one shares a cluster with this build."""
     if not image.endswith(":0.4.0"):
         return BINARY
-    return Path(subprocess.check_output([ROOT / "utils/old-release", FOURTH_RELEASE], text=True).strip())
+    return Path(subprocess.check_output([ROOT / "utils/old-release"], text=True).splitlines()[-1])
 
 
 class Kubernetes(contextlib.ExitStack):
