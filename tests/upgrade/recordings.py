@@ -23,6 +23,7 @@ from etcd_json import etcd_of, prefix
 from harness import Server, equal, ports, temp_dir, wait_for
 
 FOLDER = Path(__file__).resolve().parent / "stored"
+RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0")
 CLUSTER_VERSION = 8  # of this build
 DATABASES = 32
 # Where the nodes of a cluster were recorded. No harness hands out this port.
@@ -38,10 +39,6 @@ FIELDS = {
     "SESSION INFO": ("lease-ms",),
     "XINFO STREAM": ("length", "last-generated-id", "max-deleted-entry-id", "entries-added", "groups"),
 }
-
-
-def releases() -> list[str]:
-    return sorted(path.stem for path in FOLDER.glob("*.json"))
 
 
 def readable(reply: Any) -> Any:

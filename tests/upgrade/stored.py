@@ -11,22 +11,24 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "integration"))
 from backups import restore  # noqa: E402
 from harness import Server, equal, main, ports, temp_dir, test, wait_for  # noqa: E402
 from nodes import members, voters  # noqa: E402
-from recordings import CLUSTER_VERSION, Recording, cluster_version, releases, server_on, wait_until_serving  # noqa: E402
+from recordings import CLUSTER_VERSION, RELEASES, Recording, cluster_version, server_on, wait_until_serving  # noqa: E402
 from shapes import settled, shape  # noqa: E402
 
+# The first release made neither backups nor archives.
+WITH_BACKUPS = RELEASES[1:]
 
-def for_each_release_with(name: str):
-    """Registers a test for each recording that has this part."""
+
+def for_each(releases: tuple[str, ...]):
+    """Registers a test for each of the releases."""
 
     def register(function: Callable[[Recording], None]) -> None:
-        for recording in map(Recording, releases()):
-            if name in recording.expected:
+        for release in releases:
 
-                def one(recording=recording):
-                    function(recording)
+            def one(release=release):
+                function(Recording(release))
 
-                one.__name__ = f"{function.__name__}_{recording.release}"
-                test(one)
+            one.__name__ = f"{function.__name__}_{release}"
+            test(one)
 
     return register
 
@@ -69,14 +71,14 @@ def locks_end_with_their_sessions(server: Server, sessions: dict[str, list[str]]
             held -= set(locks)
 
 
-@for_each_release_with("node")
+@for_each(RELEASES)
 def a_killed_node_opens(recording):
     server = server_on(recording.unpack("node"))
     recording.check(server, "node")
     still_work(server, recording.expected["node"])
 
 
-@for_each_release_with("node")
+@for_each(RELEASES)
 def a_killed_node_is_split_merged_and_restarted(recording):
     server = server_on(recording.unpack("node"))
     with server.client() as c:
@@ -124,7 +126,7 @@ def version_rises(nodes: list[Server]) -> None:
     wait_for("the version is raised", lambda: {cluster_version(node) for node in nodes} == {CLUSTER_VERSION})
 
 
-@for_each_release_with("cluster")
+@for_each(RELEASES)
 def a_killed_cluster_comes_up_without_its_leader(recording):
     with recording.cluster() as by_role:
         nodes = list(by_role.values())
@@ -134,7 +136,7 @@ def a_killed_cluster_comes_up_without_its_leader(recording):
         still_work(by_role["behind"], recording.expected["cluster"])
 
 
-@for_each_release_with("cluster")
+@for_each(RELEASES)
 def a_killed_cluster_comes_up_without_the_node_that_was_behind_and_grows(recording):
     with recording.cluster() as by_role:
         come_up(recording, [by_role["leader"], by_role["follower"]], by_role["behind"])
@@ -149,14 +151,14 @@ def a_killed_cluster_comes_up_without_the_node_that_was_behind_and_grows(recordi
         version_rises(nodes)
 
 
-@for_each_release_with("backup")
+@for_each(WITH_BACKUPS)
 def a_backup_is_restored(recording):
     server = server_on(restore(recording.unpack("backup"))[0])
     recording.check(server, "backup", ("contents",))
     still_work(server, recording.expected["backup"], is_restored=True)
 
 
-@for_each_release_with("archive")
+@for_each(WITH_BACKUPS)
 def an_archive_is_restored(recording):
     directory, _ = restore(recording.unpack("backup"), "--until", "latest", "--log-archive-dir", recording.unpack("archive"))
     server = server_on(directory)
