@@ -128,7 +128,8 @@ TRIM_LINK_release := -Wl,--gc-sections,--as-needed
 CXXFLAGS := -std=c++23 $(STANDARD_LIBRARY) $(OPTIMIZE) $(CAUTION) $(TRIM_$(MODE)) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
             $(SANITIZE)$(PASS_$(TUNING_PASS))
 # A program finds GCC's runtime in lib/holdfast beside its own folder, in $(BUILD) as where it is installed.
-LDFLAGS := $(STANDARD_LIBRARY) $(LINKER) $(HARDEN_LINK_$(MODE)) $(TRIM_LINK_$(MODE)) -pthread \
+# The package's debug symbols need a build ID, which not every g++ asks for by itself.
+LDFLAGS := $(STANDARD_LIBRARY) $(LINKER) $(HARDEN_LINK_$(MODE)) $(TRIM_LINK_$(MODE)) -pthread -Wl,--build-id \
            '-Wl,-rpath,$$ORIGIN/../lib/holdfast' $(SANITIZE)$(PASS_$(TUNING_PASS))
 # LevelDB is linked statically, too, for src/storage/store/level_checksum.h and level_table.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
