@@ -62,7 +62,11 @@ CommitStatus TermHistory::StatusOf(uint64_t term, uint64_t index, uint64_t commi
   const auto behind =
       std::upper_bound(terms_.begin(), terms_.end(), index,
                        [](uint64_t wanted, const Term& known) { return wanted < known.first; });
-  if (behind == terms_.begin()) return CommitStatus::kOpen;
+  if (behind == terms_.begin()) {
+    // A store without a record knows only the term of its last entry. That entry's leader had all
+    // earlier entries of its term in its log, so they are committed too.
+    return behind->term == term ? CommitStatus::kKept : CommitStatus::kOpen;
+  }
   return std::prev(behind)->term == term ? CommitStatus::kKept : CommitStatus::kLost;
 }
 

@@ -113,7 +113,8 @@ TEST_CASE("a part may be aborted after one that is final") {
 
 TEST_CASE("a node that follows a partition asks others only for what lies before its terms") {
   TwoPartitions two;
-  CHECK(two.board.StatusOf(Place{1, 1, 10}) == CommitStatus::kOpen);
+  REQUIRE(two.board.Restore(1, /*terms=*/{}, /*committed=*/9, /*term=*/2).ok());
+  CHECK(two.board.StatusOf(Place{1, 2, 10}) == CommitStatus::kOpen);
   CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
   CHECK(two.board.StatusOf(Place{1, 1, 8}) == CommitStatus::kOpen);
   CHECK(two.board.TakeWanted(1, /*follows=*/true));

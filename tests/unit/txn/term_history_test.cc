@@ -39,6 +39,13 @@ TEST_CASE("behind what is committed an entry is open until a later term is there
   CHECK(TermHistory().StatusOf(1, 1, 0) == CommitStatus::kOpen);
 }
 
+TEST_CASE("a store without a record vouches for the earlier entries of its last term") {
+  TermHistory history;
+  history.Add(77, 3);
+  CHECK(history.StatusOf(3, 60, 77) == CommitStatus::kKept);
+  CHECK(history.StatusOf(2, 60, 77) == CommitStatus::kOpen);
+}
+
 TEST_CASE("after a restart the record may know more than has been committed again") {
   const TermHistory history = Known();
   // Applied up to 4, the record was written later.
