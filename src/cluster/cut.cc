@@ -132,6 +132,7 @@ Task<> RepeatCutAttempts(engine::InternalClient& asker, MakeViewer make_viewer) 
       co_return done(Status::IoError("this node doesn't catch up with the leaders: try again"));
     }
     if (!seen->ok() || seen->value()) co_return done(seen->status());
+    if (core.draining()) co_return done(Status::IoError("the server is shutting down"));
     if (number == kAttempts || core.clock().MonotonicMs() >= last_ms) {
       co_return done(Status::IoError(
           "the partitions can't be seen at one moment, since a leader changes or is busy, one was "

@@ -54,7 +54,7 @@ Task<std::optional<int64_t>> AwaitCalm(engine::InternalClient& asker, const Posi
   // A single node has no distance, however slowly its cores answer.
   const int64_t longest_ms = core.engine().in_cluster() ? kLongestTripMs : 0;
   int64_t trip_ms = 0;
-  for (int round = 0; round < kCalmRounds; ++round) {
+  for (int round = 0; round < kCalmRounds && !core.draining(); ++round) {
     const int64_t calm_ms = kCalmMs + 2 * trip_ms;
     const int64_t asked_ms = core.clock().MonotonicMs();
     const MomentAnswers answers =
@@ -148,7 +148,7 @@ Task<> CutDeputy::Answer(raft::NodeId node, PositionQuery query) {
                          &PositionQuery::Group::id, &engine::SlotMap::Row::id);
   const bool has_room = asker_.pending() < kMostCallsPerGroup * query.groups.size();
   std::optional<CutPositions> positions;
-  if (has_same_groups && has_room && !core_->draining()) {
+  if (has_same_groups && has_room) {
     positions = co_await engine::Within(*core_, kDeputyMs, FindPositions(asker_, query));
   }
   std::string bytes;

@@ -149,6 +149,20 @@ def receipts_of_partitions_that_come_together_keep_their_time():
         equal(c("ONCE", "id", "PX", 3000, "INCR", first), 2)
 
 
+@test
+def a_backup_that_waits_for_a_majority_lets_its_node_stop():
+    nodes = cluster(partitions=4, own=lambda: {"backup_dir": temp_dir()})
+    leader = leader_of(nodes)
+    with leader.client() as c, leader.client() as watcher:
+        for other in others(nodes, leader):
+            other.pause()
+        c.send("BACKUP", "TO", "late")
+        wait_for("the backup waits", lambda: b"cmd=backup|to" in watcher("CLIENT", "LIST"))
+        equal(leader.terminate(), 0, "exit code")
+    for other in others(nodes, leader):
+        other.kill()
+
+
 def write_in_order(server: Server, keys: list[str], stop: threading.Event) -> None:
     """Each key gets a number only after those before it have it."""
     with server.client() as c:
