@@ -377,7 +377,7 @@ constexpr InfoRow kRaft[] = {
     {"cluster_version",
      [](const InfoContext& info) -> InfoValue {
        const cluster::Cluster* cluster = info.services.cluster;
-       return uint64_t{cluster == nullptr ? kProtocolMax : cluster->view(info.core).version()};
+       return uint64_t{cluster == nullptr ? kProtocolMax : cluster->view(info.core).stored_version};
      }},
     {"partitions_placed",
      [](const InfoContext& info) -> InfoValue {
