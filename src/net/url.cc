@@ -42,7 +42,7 @@ std::string PercentDecoded(std::string_view text) {
     const std::string_view digits = text.substr(i + 1, 2);
     const bool is_escape =
         text[i] == '%' && digits.size() == 2 &&
-        std::from_chars(digits.data(), digits.data() + 2, byte, 16).ptr == digits.data() + 2;
+        std::from_chars(digits.begin(), digits.end(), byte, 16).ptr == digits.end();
     out += is_escape ? static_cast<char>(byte) : text[i];
     if (is_escape) i += 2;
   }

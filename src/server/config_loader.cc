@@ -245,12 +245,10 @@ Status ApplyText(Config* config, std::string_view plain, const std::string& file
 // `source`: the name of the file in faults.
 Status ApplyFile(LoadedConfig* loaded, const std::string& path, const std::string& source,
                  Faults* faults, bool* is_redis_conf) {
-  const Result<std::string> text = ReadConfigFile(path);
-  RETURN_IF_ERROR(text.status());
-  const Result<std::string> plain = TextOfConfigFile(text.value(), source);
-  RETURN_IF_ERROR(plain.status());
-  *is_redis_conf = IsRedisConf(plain.value());
-  RETURN_IF_ERROR(ApplyText(&loaded->config, plain.value(), source, faults));
+  ASSIGN_OR_RETURN(const std::string bytes, ReadConfigFile(path));
+  ASSIGN_OR_RETURN(const std::string plain, TextOfConfigFile(bytes, source));
+  *is_redis_conf = IsRedisConf(plain);
+  RETURN_IF_ERROR(ApplyText(&loaded->config, plain, source, faults));
   std::error_code error;
   loaded->file = std::filesystem::absolute(path, error).string();
   if (error) return Fault(path, error.message());
@@ -385,9 +383,7 @@ Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* c
 }
 
 Result<std::string> RewriteText(std::string_view old_text, const Config& present) {
-  const Result<std::string> text = TextOfConfigFile(old_text, "configuration file");
-  RETURN_IF_ERROR(text.status());
-  const std::string& plain = text.value();
+  ASSIGN_OR_RETURN(const std::string plain, TextOfConfigFile(old_text, "configuration file"));
   if (IsRedisConf(plain)) {
     return Status::Unsupported(
         "the file is a redis.conf; `holdfast --print-config --config FILE` writes it as a "

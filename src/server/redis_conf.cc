@@ -143,9 +143,8 @@ class RedisConf {
       for (const std::string& file : files.value()) {
         const Result<std::string> text = ReadConfigFile(file);
         if (!text.ok()) return Status::InvalidArgument(where + ": " + text.status().message());
-        const Result<std::string> plain = PlainText(text.value(), file);
-        RETURN_IF_ERROR(plain.status());
-        RETURN_IF_ERROR(Take(plain.value(), file, depth + 1));
+        ASSIGN_OR_RETURN(const std::string plain, PlainText(text.value(), file));
+        RETURN_IF_ERROR(Take(plain, file, depth + 1));
       }
     }
     return Status::Ok();

@@ -5,18 +5,18 @@
 namespace holdfast::net {
 
 TEST_CASE("a URL has its parts") {
-  const Url whole = ParseUrl("HTTPS://ann:pw@[::1]:2379/a%20b?c#d").value();
+  const Url whole = ParseUrl("HTTPS://ann:pw@[::1]:2379/a%20b?c#d").value_or(Url());
   CHECK(whole.scheme == "https");
   CHECK(whole.has_login);
   CHECK(whole.host == "::1");
   CHECK(whole.Address(443) == "[::1]:2379");
   CHECK(whole.target == "/a%20b?c#d");
-  const Url least = ParseUrl("redis://cache_1").value();
+  const Url least = ParseUrl("redis://cache_1").value_or(Url());
   CHECK_FALSE(least.has_login);
   CHECK(least.authority == "cache_1");
   CHECK(least.Address(6379) == "cache_1:6379");
   CHECK(least.target.empty());
-  CHECK(ParseUrl("http://[::1]?a/b").value().Address(80) == "[::1]:80");
+  CHECK(ParseUrl("http://[::1]?a/b").value_or(Url()).Address(80) == "[::1]:80");
 }
 
 TEST_CASE("what lacks a scheme or a host is no URL") {
