@@ -1,5 +1,6 @@
 #include "resp/writer.h"
 
+#include <charconv>
 #include <cstring>
 
 #include "base/numbers.h"
@@ -21,7 +22,8 @@ size_t FormatHeader(char prefix, int64_t value, char* buffer) {
   if (value >= 0 && value < 10) {
     buffer[n++] = static_cast<char>('0' + value);
   } else {
-    n += FormatInt64(value, buffer + 1);
+    n = static_cast<size_t>(std::to_chars(buffer + 1, buffer + kMaxHeaderBytes - 2, value).ptr -
+                            buffer);
   }
   buffer[n] = '\r';
   buffer[n + 1] = '\n';
@@ -64,7 +66,8 @@ void Writer::Error(std::string_view text) {
   Line('-', text);
 }
 
-void Writer::Bulk(std::string_view bytes) {
+// In a batch of this size, g++ would stop inlining before it has come to these appends.
+[[gnu::flatten]] void Writer::Bulk(std::string_view bytes) {
   char buffer[kMaxHeaderBytes + kSmallBulkBytes + 2];
   const size_t header = FormatHeader('$', static_cast<int64_t>(bytes.size()), buffer);
   if (bytes.size() > kSmallBulkBytes) {
