@@ -103,8 +103,8 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
 # g++ warns that an empty table of Debian 12's Abseil frees its static placeholder, which that table's
 # destructor rules out.
 NOT_WARNED_gcc := -Wno-free-nonheap-object
-# clang warns of the __COUNTER__ in doctest's macros.
-NOT_WARNED_clang := -Wno-c2y-extensions
+# clang warns of the __COUNTER__ in doctest's macros, and of loops of GCC's library that it can't unroll as asked.
+NOT_WARNED_clang := -Wno-c2y-extensions -Wno-pass-failed
 NOT_WARNED := $(NOT_WARNED_$(if $(IS_GCC),gcc,clang))
 GENERATED := $(BUILD)/generated
 CPPFLAGS := -Isrc -iquote . -isystem deps/include -isystem $(GENERATED)$(if $(QUICK), -DHOLDFAST_QUICK)
