@@ -321,16 +321,18 @@ int statvfs(const char* path, struct statvfs* status) {
 int statvfs64(const char* path, struct statvfs64* status) { return statvfs(path, (struct statvfs*)status); }
 
 static const volatile int64_t* seconds_ahead;
+static int (*real_clock_gettime)(clockid_t, struct timespec*);
 
 __attribute__((constructor)) static void map_clock(void) {
+  real_clock_gettime = dlsym(RTLD_NEXT, "clock_gettime");
   const char* name = getenv("SHIM_CLOCK");
   if (name != NULL) seconds_ahead = mmap(NULL, 8, PROT_READ, MAP_SHARED, open(name, O_RDONLY), 0);
 }
 
 int clock_gettime(clockid_t clock, struct timespec* time) {
-  static int (*real)(clockid_t, struct timespec*);
-  if (real == NULL) real = dlsym(RTLD_NEXT, "clock_gettime");
-  const int result = real(clock, time);
+  // AddressSanitizer asks for the time inside malloc, before any constructor has run. dlsym would call malloc again.
+  if (real_clock_gettime == NULL) return (int)syscall(SYS_clock_gettime, clock, time);
+  const int result = real_clock_gettime(clock, time);
   if (seconds_ahead != NULL && clock == CLOCK_REALTIME) time->tv_sec += *seconds_ahead;
   return result;
 }
