@@ -556,7 +556,7 @@ def nothing_is_taken_twice_when_the_connection_breaks():
         reader.send("EVAL_RO", "redis.log(redis.LOG_WARNING, 'it runs') while true do end", 0)
         wait_for("a script runs", lambda: "it runs" in server.log_text())
         link.sendall(behind)
-        link.close()
+        link.shutdown(socket.SHUT_WR)  # close() would reset it if an ACK is unread, perhaps before the server has read all
         link, first = accept()
         equal(first, len(stream) + 1)
         equal(c("SCRIPT", "KILL"), "OK")
