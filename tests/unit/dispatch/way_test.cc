@@ -35,13 +35,13 @@ enum RequestCase : unsigned {
   kAnyKey = 1u << 3,
   kOnce = 1u << 4,
   kStreamEnds = 1u << 5,
-  kOwnThread = 1u << 5,
-  kSentReadonly = 1u << 6,
-  kBehindSeries = 1u << 7,
-  kBehindRequest = 1u << 8,  // which may not have run
-  kBehindReply = 1u << 9,    // whose request has run
-  kBehindFollowerRead = 1u << 10,
-  kSimple = 1u << 11,
+  kOwnThread = 1u << 6,
+  kSentReadonly = 1u << 7,
+  kBehindSeries = 1u << 8,
+  kBehindRequest = 1u << 9,  // which may not have run
+  kBehindReply = 1u << 10,   // whose request has run
+  kBehindFollowerRead = 1u << 11,
+  kSimple = 1u << 12,
 };
 
 RequestFacts MakeRequest(const Command* command, unsigned with) {
