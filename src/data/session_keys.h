@@ -21,7 +21,7 @@ namespace holdfast::data {
 // A session as its keys know it: by the slot of its own key, and by the revision that created that.
 // Only the partition that has the slot may say that the session is over.
 //
-// Keys of release 0.2.0, and those that are written beside its nodes, lack the slot. They tell in
+// Keys of release 0.2.0, and those that were written beside its nodes, lack the slot. They tell in
 // which of the equal ranges it is that the keyspace began with (SlotMap::founded), so that each
 // partition with slots of that range has to be asked.
 //
