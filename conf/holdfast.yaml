@@ -441,8 +441,8 @@ masterauth: ""
 # the whole cluster)
 masteruser: ""
 
-# Whether the Redis that REPLICAOF names is reached by TLS. It has to show a certificate of the CA.
-# (CONFIG SET)
+# Whether the Redis that REPLICAOF names is reached by TLS. It has to show a certificate of the CA
+# for that name or address. (CONFIG SET)
 tls-replication: no
 
 # A Redis that follows this server, and lost its connection, goes on where it was when it has missed

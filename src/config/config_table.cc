@@ -556,7 +556,7 @@ constexpr Option kOptions[] = {
     {.section = kMoving, .name = "tls-replication", .type = OptionType::kBool,
      .default_value = "no",
      .meaning = "Whether the Redis that REPLICAOF names is reached by TLS. It has to show a "
-                "certificate of the CA.",
+                "certificate of the CA for that name or address.",
      .flags = kRuntime | kTls, .field = &Config::tls_replication},
     {.section = kMoving, .name = "repl-backlog-size", .type = OptionType::kMemory,
      .default_value = "1mb", .unit = "bytes",

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/numbers.h"
+#include "config/tls_options.h"
 #include "net/address.h"
-#include "server/certificates.h"
 
 namespace holdfast::server {
 namespace {
@@ -65,7 +65,8 @@ std::string AddressOf(const engine::Config& config) {
   return net::JoinAddress(host, config.port != 0 ? config.port : config.tls_port);
 }
 
-Result<std::unique_ptr<net::TlsStream>> DialWithTls(bool tls, const engine::Config& config) {
+Result<std::unique_ptr<net::TlsStream>> DialWithTls(bool tls, const std::string& address,
+                                                    const engine::Config& config) {
   if (!tls) return std::unique_ptr<net::TlsStream>();
   if (config.tls_cert_file.empty() || config.tls_key_file.empty() ||
       (config.tls_ca_cert_file.empty() && config.tls_ca_cert_dir.empty())) {
@@ -73,17 +74,17 @@ Result<std::unique_ptr<net::TlsStream>> DialWithTls(bool tls, const engine::Conf
         "--tls needs a certificate: name it by --tls-cert-file, --tls-key-file and "
         "--tls-ca-cert-file, or the server's configuration file");
   }
-  engine::Config as_node = config;
-  as_node.tls_cluster = true;
-  const Result<std::shared_ptr<const net::TlsContext>> certificates = ReadCertificates(as_node);
-  RETURN_IF_ERROR(certificates.status());
-  return certificates.value()->DialPeer();
+  if (net::IsSocketPath(address)) {
+    return Status::InvalidArgument("a Unix socket isn't encrypted: leave --tls out");
+  }
+  ASSIGN_OR_RETURN(const net::HostPort server, net::SplitAddress(address));
+  return net::TlsContext::DialServer(TlsOptionsOf(config), server.host, {.own_ca_only = true});
 }
 
 Result<std::unique_ptr<redis::ServerClient>> ConnectTool(net::EventLoop* loop,
                                                          const redis::ServerLogin& login, bool tls,
                                                          const engine::Config& config) {
-  Result<std::unique_ptr<net::TlsStream>> dialed = DialWithTls(tls, config);
+  Result<std::unique_ptr<net::TlsStream>> dialed = DialWithTls(tls, login.address, config);
   RETURN_IF_ERROR(dialed.status());
   return redis::ServerClient::Connect(loop, login, std::move(dialed).value());
 }

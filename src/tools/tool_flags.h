@@ -30,9 +30,10 @@ Status ParseSequenceLeap(std::string_view text, uint64_t* leap);
 // there is any, since protected-mode refuses others.
 std::string AddressOf(const engine::Config& config);
 
-// For a server that has to show a certificate of the same CA, as nodes dial each other. Null
+// For a server that has to show a certificate of the options' CA, for the host of `address`. Null
 // unless `tls`.
-Result<std::unique_ptr<net::TlsStream>> DialWithTls(bool tls, const engine::Config& config);
+Result<std::unique_ptr<net::TlsStream>> DialWithTls(bool tls, const std::string& address,
+                                                    const engine::Config& config);
 // ServerClient::Connect with DialWithTls.
 Result<std::unique_ptr<redis::ServerClient>> ConnectTool(net::EventLoop* loop,
                                                          const redis::ServerLogin& login, bool tls,

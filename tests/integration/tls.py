@@ -19,8 +19,8 @@ from pathlib import Path
 
 from encrypted import TlsServer, certificates, client_hello, context, flags
 from harness import (
-    PATIENCE, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, ports, refused_start, sanitized, scaled, temp_dir,
-    test, wait_for,
+    BINARY, PATIENCE, ROOT, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, ports, refused_start, sanitized, scaled,
+    temp_dir, test, wait_for,
 )  # fmt: skip
 from nodes import cluster, leader_of, members, node, others, voters
 
@@ -629,6 +629,31 @@ def P14_neither_joins_nor_reads():
     with first.client() as c:
         equal(c("GET", "k"), b"topsecret")
     wait_for("it is alone", lambda: members(first, 1))
+
+
+@test
+def tools_and_replicas_check_the_servers_name():
+    folder = certificates()
+    subprocess.run([ROOT / "utils/certificates", folder, "node", "named", "localhost"], check=True, capture_output=True)
+    server, source = TlsServer(folder, **flags(folder, "named")), Server()
+    server.client()("SET", "k", "v")
+    source.client()("SAVE")
+    own = [word for name, value in flags(folder, "client").items() for word in ("--" + name.replace("_", "-"), value)]
+    for host, is_named in (("127.0.0.1", False), ("localhost", True)):
+        address = f"{host}:{server.tls_port}"
+        for words in (
+            ("--backup", address, temp_dir() / "backup"),
+            ("--check-source", address),
+            ("--import", source.directory / "dump.rdb", "--to", address),
+            ("--copy", f"redis://127.0.0.1:{source.port}", "--to", address),
+        ):
+            done = subprocess.run([BINARY, *words, "--tls", *own], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+            equal((done.returncode == 1, "mismatch" in done.stderr), (not is_named, not is_named), done.stdout + done.stderr)
+    with Server(**flags(folder, "node"), tls_replication="yes").client() as c:
+        c("REPLICAOF", "127.0.0.1", server.tls_port)
+        wait_for("it refuses the certificate", lambda: "mismatch" in c.info("replication").get("master_link_error", ""))
+        c("REPLICAOF", "localhost", server.tls_port)
+        wait_for("it follows", lambda: c.ask("GET", "k") == b"v")
 
 
 main()

@@ -170,7 +170,8 @@ Status Check(const CheckCall& call, const char* const* environment, Findings* fi
   const Result<LoadedConfig> loaded =
       LoadConfig(static_cast<int>(call.options.size()), call.options.data(), environment);
   RETURN_IF_ERROR(loaded.status());
-  Result<std::unique_ptr<net::TlsStream>> tls = DialWithTls(call.tls, loaded.value().config);
+  Result<std::unique_ptr<net::TlsStream>> tls =
+      DialWithTls(call.tls, call.login.address, loaded.value().config);
   RETURN_IF_ERROR(tls.status());
   net::EventLoop loop;
   Result<std::vector<Reply>> outcome = Status::IoError("no answer");

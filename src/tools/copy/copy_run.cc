@@ -13,8 +13,8 @@
 
 #include "base/clock.h"
 #include "config/redact.h"
+#include "config/tls_options.h"
 #include "data/store/record.h"
-#include "server/certificates.h"
 #include "server/server_info.h"
 #include "tools/copy/copy_indexes.h"
 #include "tools/tool_flags.h"

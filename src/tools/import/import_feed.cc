@@ -449,7 +449,7 @@ Status ImportIntoServer(const std::string& file, const ImportTarget& target,
                         const engine::Config& config, ImportReport* report) {
   Result<ImportSource> source = ImportSource::Open(storage::PosixFileSystem(), file);
   RETURN_IF_ERROR(source.status());
-  Result<std::unique_ptr<net::TlsStream>> tls = DialWithTls(target.tls, config);
+  Result<std::unique_ptr<net::TlsStream>> tls = DialWithTls(target.tls, target.address, config);
   RETURN_IF_ERROR(tls.status());
   net::EventLoop loop;
   Feed feed(&loop, std::move(source).value(), target, std::move(tls).value(), report);
