@@ -305,6 +305,7 @@ bool RdbReader::TakeAbout(Walk* walk, Part* part) {
   // Redis writes -1 for a stream that will begin with a SELECT.
   if (name == "repl-stream-db" && !ParseUint64(value, &stream_database_)) stream_database_ = 0;
   if (name == "valkey-ver") writer_ = "Valkey " + value;
+  if (name == kAboutVersion) writer_ = std::string(kOwnWriter) + value;
   if (name != kAboutIndexes) return true;
   *part = Part::kIndexes;
   return ParseDatabaseMap(value, &databases_).ok();

@@ -32,6 +32,10 @@ namespace holdfast::data {
 // The first of two strings about a file of Holdfast's. The second is a DatabaseMap, of which only
 // the definitions of indexes count. Redis skips them.
 inline constexpr std::string_view kAboutIndexes = "holdfast-indexes";
+// The same, in every file of Holdfast's and in no other server's. The second is its version.
+inline constexpr std::string_view kAboutVersion = "holdfast-ver";
+// How RdbReader::writer begins then.
+inline constexpr std::string_view kOwnWriter = "Holdfast ";
 
 class RdbReader {
  public:

@@ -8,6 +8,7 @@
 #include "cluster/cut.h"
 #include "engine/core.h"
 #include "engine/version.h"
+#include "rdb/rdb_file.h"
 #include "storage/fs/file_system.h"
 
 namespace holdfast::redis {
@@ -17,8 +18,6 @@ constexpr size_t kPieceBytes = size_t{256} << 10;
 // Between two syncs: with more to write at once the disk would hold up the log.
 constexpr uint64_t kSyncBytes = uint64_t{4} << 20;
 constexpr size_t kFooterBytes = 10;  // of FUNCTION DUMP
-// What the beginning of a file of ours has, and no other server's.
-constexpr std::string_view kWriter = "holdfast-ver";
 constexpr size_t kHeadBytes = 1024;
 constexpr const char* kUnfinished = ".tmp";
 
@@ -27,7 +26,7 @@ Status CheckReplaceable(storage::FileSystem* fs, const std::string& path) {
   const Result<std::string> head = storage::ReadFileRange(fs, path, 0, kHeadBytes);
   if (head.status().code() == Code::kNotFound) return Status::Ok();
   RETURN_IF_ERROR(head.status());
-  if (head.value().find(kWriter) != std::string::npos) return Status::Ok();
+  if (head.value().find(data::kAboutVersion) != std::string::npos) return Status::Ok();
   return Status::InvalidArgument(
       path +
       " was not written by Holdfast, and its data may be missing here: move it away, or set "
@@ -71,7 +70,7 @@ void SeeSnapshot(engine::InternalClient* self,
                data::RdbWriter::Options options;
                options.now_ms = self->core->clock().WallMs();
                options.about = {{"redis-ver", std::string(engine::kRedisVersion)},
-                                {std::string(kWriter), std::string(engine::kVersion)},
+                                {std::string(data::kAboutVersion), std::string(engine::kVersion)},
                                 {"redis-bits", "64"},
                                 {"ctime", std::to_string(options.now_ms / 1000)}};
                if (reply.string.size() > kFooterBytes) {

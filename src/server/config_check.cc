@@ -19,6 +19,7 @@
 #include "net/address.h"
 #include "net/listener.h"
 #include "server/certificates.h"
+#include "server/import/first_start.h"
 
 namespace holdfast::server {
 namespace {
@@ -168,13 +169,6 @@ Status CheckTogether(const engine::Config& config) {
 }
 
 void RemarkOnUnused(const engine::Config& config, Faults* faults) {
-  std::error_code error;
-  const fs::path dir = config.dir;
-  for (const char* name : {"dump.rdb", "appendonlydir", "appendonly.aof"}) {
-    if (!fs::exists(dir / name, error) || fs::exists(dir / "identity", error)) continue;
-    faults->Remark((dir / name).string() +
-                   " is Redis's and isn't read: holdfast --import brings its keys along");
-  }
   if (!config.UsesTls() && !config.tls_cert_file.empty()) {
     faults->Remark("tls-cert-file has no effect without a tls-port: clients aren't encrypted");
   }
@@ -242,6 +236,7 @@ void CheckAll(const engine::Config& config, Faults* faults) {
   (void)faults->Note(ReadCertificates(config).status());
   (void)faults->Note(cluster::ReadOwnUsers(commands::Table(), config, &users));
   (void)faults->Note(CheckPlace("dir", config.dir, /*is_directory=*/true));
+  (void)faults->Note(CheckFirstStart(config).status());
   (void)faults->Note(CheckPlace("log-file", config.log_file, /*is_directory=*/false));
   const Status socket = CheckSocket(config.unixsocket);
   if (!config.HasClientPort()) (void)faults->Note(socket);

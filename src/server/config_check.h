@@ -10,7 +10,7 @@ namespace holdfast::server {
 // Whether the options fit together. Looks at nothing else.
 Status CheckTogether(const engine::Config& config);
 
-// Remarks on options that have no effect without others, and on data of Redis in a new `dir`.
+// Remarks on options that have no effect without others.
 void RemarkOnUnused(const engine::Config& config, Faults* faults);
 
 // Remarks on options that describe a cache, but don't make the one that they suggest.

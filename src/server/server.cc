@@ -30,6 +30,7 @@
 #include "script/library.h"
 #include "server/certificates.h"
 #include "server/config_check.h"
+#include "server/import/first_start.h"
 #include "server/memory_databases.h"
 #include "server/restart.h"
 #include "server/service_manager.h"
@@ -57,22 +58,6 @@ cluster::Cluster::ScriptEvents ScriptEventsOf(script::Sharing* sharing) {
   return {.on_link_up = [sharing] { sharing->OnLinkUp(); },
           .on_item = [sharing](transport::PeerLink& link,
                                std::string_view bytes) { return sharing->OnItem(link, bytes); }};
-}
-
-// Redis would load these. A new node that is started with them is probably meant to have the data.
-void TellOfRedisFiles(const engine::Config& config) {
-  const std::string address = config.HasClientPort()
-                                  ? fmt::format("{}:{}", config.bind.front(),
-                                                config.port != 0 ? config.port : config.tls_port)
-                                  : net::AsSocketPath(config.unixsocket);
-  for (const std::string name : {"dump.rdb", "appendonlydir", "appendonly.aof"}) {
-    const std::string path = config.dir + "/" + name;
-    const Result<bool> exists = storage::PosixFileSystem()->Exists(path);
-    if (!exists.ok() || !exists.value()) continue;
-    LogWarning("{} is not read at the start. To bring in its data: holdfast --import {} --to {}",
-               path, path, address);
-    return;
-  }
 }
 
 // The kernel kills a process that passes the limit of its container or service.
@@ -130,6 +115,7 @@ Status Server::Start() {
       "this server was built without optimization (QUICK=yes): it is several times slower, and "
       "unfit for measurements and production; a plain `make` builds the usual one");
 #endif
+  RETURN_IF_ERROR(ImportAtFirstStart(config));
   Result<std::unique_ptr<engine::Engine>> engine =
       engine::Engine::Open(config, &commands::Table(), &services_,
                            [this](const storage::Identity& identity, bool has_data) {
@@ -190,7 +176,6 @@ Status Server::Start() {
 
 void Server::WarnOfSurroundings() {
   TellOfHiddenKeys();
-  if (engine_->identity().boot == 1) TellOfRedisFiles(loaded_.config);
   engine_->core(0).PostFromAnyThread([this] { WarnOfMemoryLimit(engine_->core(0)); });
 }
 

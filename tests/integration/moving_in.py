@@ -7,7 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import BINARY, PATIENCE, Server, equal, main, refused_start, temp_dir, test, wait_for
+from harness import BINARY, PATIENCE, Server, equal, main, ports, refused_start, temp_dir, test, wait_for
 from nodes import leader_of, members, node, voters
 from redis_servers import Redis, content, fill, import_data
 from resp import encode
@@ -402,23 +402,70 @@ def an_interrupted_import_is_noticed():
     assert "was interrupted: delete the directory and import again" in line, line
 
 
+def directory_with(file: Path) -> Path:
+    return Path(shutil.copy(file, temp_dir())).parent
+
+
 @test
-def a_new_node_says_how_to_import_the_file_beside_it():
-    redis = Redis()
-    with redis.client() as c:
-        c("SET", "a", 1)
-    file = redis.snapshot()
-    directory = temp_dir() / "data"
-    directory.mkdir()
-    shutil.copy(file, directory)
-    server = Server(directory)
-    line = next(line for line in server.log_text().splitlines() if "dump.rdb is not read" in line)
-    command = line[line.index("holdfast --import") :].split()[1:]
-    equal(subprocess.run([BINARY, *command], capture_output=True, check=False).returncode, 0)
+def a_new_node_imports_the_file_beside_it_once():
+    file, expected = snapshot_of_everything()
+    server = Server(directory_with(file), partitions=2)
     with server.client() as c:
-        equal(c("GET", "a"), b"1")
+        equal(content(c), expected)
+        c("FLUSHALL")
     server.restart()
-    equal(server.log_text().count("dump.rdb is not read"), 1)
+    equal(content(server.client()), {})
+    equal((server.directory / "dump.rdb").read_bytes(), file.read_bytes())
+
+
+@test
+def an_interrupted_first_import_begins_again():
+    file, expected = snapshot_of_everything()
+    part = temp_dir() / "dump.rdb"
+    part.write_bytes(b"REDIS0009\0\4part\1v\xff" + bytes(8))
+    directory = directory_with(file)
+    equal(import_data(part, "--dir", directory)[0], 0)
+    for mark in ("first-import", "importing"):
+        (directory / mark).touch()
+    equal(content(Server(directory).client()), expected)
+    assert not (directory / "first-import").exists()
+
+
+@test
+def a_first_start_that_would_lose_something_is_refused():
+    def is_refused(content: bytes, why: str, *options, other: str = "") -> None:
+        directory = temp_dir()
+        (directory / "dump.rdb").write_bytes(content)
+        if other:
+            (directory / other).parent.mkdir(exist_ok=True)
+            (directory / other).touch()
+        before = sorted(directory.iterdir())
+        words = ["--dir", str(directory), "--port", str(ports.take()), *map(str, options)]
+        for command in ([BINARY, *words], [BINARY, "--check-config", *words]):
+            done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+            assert done.returncode == 1 and why in done.stderr and "move it away" in done.stderr, done.stderr
+        equal(sorted(directory.iterdir()), before)
+
+    key, end = b"\0\1k\1v", b"\xff" + bytes(8)
+    sound = b"REDIS0010" + key + end
+    is_refused(sound, "cluster-port", "--cluster-port", ports.take(), "--cluster-secret", "secret")
+    is_refused(sound, "memory-databases", "--memory-databases", "all")
+    for other in ("appendonly.aof", "appendonlydir/base", "logs/shop.aof.manifest"):
+        is_refused(sound, "need a running server", other=other)
+    is_refused(sound[:-10], "ends too early")
+    is_refused(b"REDIS0010\xfe\x14" + key + end, "databases above 15")
+    is_refused(b"REDIS0010\xf5\4code" + key + end, "libraries of functions")
+    with (server := Server()).client() as c:
+        c("SAVE")
+    is_refused((server.directory / "dump.rdb").read_bytes(), "Holdfast wrote it")
+
+
+@test
+def nothing_is_imported_while_the_redis_still_runs():
+    redis = Redis()
+    redis.client()("SAVE")
+    refused_start(["--dir", str(redis.directory), "--port", str(redis.port)])
+    assert not (redis.directory / "identity").exists()
 
 
 if __name__ == "__main__":

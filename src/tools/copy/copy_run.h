@@ -19,9 +19,9 @@
 #include "data/store/record.h"
 #include "net/event_loop.h"
 #include "redis/server_client.h"
+#include "server/import/import_report.h"
 #include "tools/copy/change_events.h"
 #include "tools/copy/key_copier.h"
-#include "tools/import/import_report.h"
 #include "tools/redis_url.h"
 
 namespace holdfast::server {

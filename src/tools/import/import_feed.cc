@@ -19,7 +19,7 @@
 #include "redis/index_requests.h"
 #include "redis/server_client.h"
 #include "resp/request_writer.h"
-#include "tools/import/import_source.h"
+#include "server/import/import_source.h"
 #include "tools/import/import_times.h"
 #include "tools/tool_flags.h"
 

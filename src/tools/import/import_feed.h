@@ -5,7 +5,7 @@
 
 #include "base/status.h"
 #include "config/config.h"
-#include "tools/import/import_report.h"
+#include "server/import/import_report.h"
 
 namespace holdfast::server {
 

@@ -63,13 +63,6 @@ TEST_CASE("options that need others are told of") {
   CHECK(remarks({"--cluster-secret", "x", "--cluster-port", "7"}).empty());
   CHECK(remarks({"--tls-cert-file", "x"}).size() == 1);
   CHECK(remarks({"--tls-cert-file", "x", "--tls-port", "7"}).empty());
-  const TemporaryDirectory directory;
-  const std::string dump = directory.Write("dump.rdb", "REDIS0011");
-  const std::string dir = std::filesystem::path(dump).parent_path().string();
-  REQUIRE(remarks({"--dir", dir}).size() == 1);
-  CHECK(remarks({"--dir", dir})[0].starts_with(dump + " is Redis's and isn't read"));
-  directory.Write("identity", "");
-  CHECK(remarks({"--dir", dir}).empty());
 }
 
 TEST_CASE("directories that can't be written to are told of at the start") {

@@ -13,8 +13,8 @@
 #include "base/status.h"
 #include "rdb/rdb_file.h"
 #include "resp/request_parser.h"
+#include "server/import/gzip_file.h"
 #include "storage/fs/file_system.h"
-#include "tools/import/gzip_file.h"
 
 namespace holdfast::server {
 

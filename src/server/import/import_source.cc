@@ -1,4 +1,4 @@
-#include "tools/import/import_source.h"
+#include "server/import/import_source.h"
 
 #include <algorithm>
 #include <sstream>

@@ -1,4 +1,4 @@
-#include "tools/import/import_report.h"
+#include "server/import/import_report.h"
 
 #include <unistd.h>
 

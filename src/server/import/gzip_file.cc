@@ -1,4 +1,4 @@
-#include "tools/import/gzip_file.h"
+#include "server/import/gzip_file.h"
 
 #include <zlib.h>
 
