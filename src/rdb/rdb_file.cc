@@ -305,6 +305,7 @@ bool RdbReader::TakeAbout(Walk* walk, Part* part) {
   // Redis writes -1 for a stream that will begin with a SELECT.
   if (name == "repl-stream-db" && !ParseUint64(value, &stream_database_)) stream_database_ = 0;
   if (name == "valkey-ver") writer_ = "Valkey " + value;
+  if (name == "slot-info") is_of_cluster_ = true;  // Valkey's
   if (name == kAboutVersion) writer_ = std::string(kOwnWriter) + value;
   if (name != kAboutIndexes) return true;
   *part = Part::kIndexes;
@@ -346,6 +347,7 @@ bool RdbReader::TakePart(uint8_t number, Walk* walk, Part* part) {
       }
       return true;
     case kSlotInfo:
+      is_of_cluster_ = true;
       return walk->Numbers(3);
     case kSizes:
       return walk->Numbers(2);

@@ -58,6 +58,8 @@ class RdbReader {
   uint16_t version() const { return version_; }
   // Which server wrote the file, as far as it says; empty before it has.
   const std::string& writer() const { return writer_; }
+  // Whether a node of a Redis Cluster wrote it, as far as it has said. Redis does since 7.4.
+  bool is_of_cluster() const { return is_of_cluster_; }
 
   // The key: valid until the next call, as long as `bytes` are.
   uint32_t database() const { return database_; }
@@ -84,6 +86,7 @@ class RdbReader {
 
   uint16_t version_ = 0;
   bool of_valkey_ = false;
+  bool is_of_cluster_ = false;
   std::string writer_;
   size_t wanted_ = 0;
   uint64_t sum_ = 0;  // of all that was taken

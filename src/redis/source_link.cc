@@ -12,6 +12,14 @@ namespace holdfast::redis {
 namespace {
 
 constexpr uint64_t kConnectMs = 5000;
+constexpr size_t kLongestLine = size_t{64} << 10;
+
+// Whether INFO and CLUSTER INFO say that other primaries have keys, too. Any node of a Holdfast
+// sends all keys.
+bool IsShard(std::string_view about) {
+  return about.contains("\ncluster_size:") && !about.contains("\ncluster_size:1\r") &&
+         about.contains("\nredis_version:") && !about.contains("\nholdfast_version:");
+}
 
 // The words of a line, of which there are `count`.
 bool Split(std::string_view line, size_t count, std::vector<std::string_view>* words) {
@@ -52,6 +60,11 @@ void SourceLink::Begin(Result<net::Socket> socket) {
   // Valkey sends fields that expire only to those of its kind that know them.
   Send({"REPLCONF", "version", "9.0.0"});
   login_replies_ += 2;
+  if (!options_.history.empty()) return;
+  Send({"INFO", "server"});
+  Send({"CLUSTER", "INFO"});
+  questions_ = 2;
+  login_replies_ += questions_;
 }
 
 void SourceLink::Send(std::initializer_list<std::string_view> words) {
@@ -90,9 +103,8 @@ bool SourceLink::TakeLine(std::string* line) {
 }
 
 void SourceLink::ReadHead() {
-  constexpr size_t kLongestLine = size_t{64} << 10;
   std::string line;
-  while (!lost_ && phase_ != Phase::kData && TakeLine(&line)) {
+  while (!lost_ && phase_ != Phase::kData && TakeBulk() && TakeLine(&line)) {
     // Empty lines only say that it is still at work.
     if (line.empty()) continue;
     switch (phase_) {
@@ -115,12 +127,35 @@ void SourceLink::ReadHead() {
 }
 
 void SourceLink::TakeLoginReply(const std::string& line) {
+  const bool is_question = login_replies_ <= questions_;
+  uint64_t bytes;
+  if (is_question && line[0] == '$' && ParseUint64(line.substr(1), &bytes)) {
+    bulk_bytes_ = std::min<uint64_t>(bytes, 2 * kLongestLine) + 2;
+    return;
+  }
   // An old Redis doesn't know all of REPLCONF, and needn't.
   const bool may_fail = line.starts_with("-ERR") && line.find("REPLCONF") != std::string::npos;
-  if (line[0] == '-' && !may_fail) {
+  if (line[0] == '-' && !may_fail && !is_question) {
     return Lose(Status::IoError(name_ + " answers: " + line.substr(1)));
   }
+  EndLoginReply();
+}
+
+bool SourceLink::TakeBulk() {
+  if (bulk_bytes_ == 0) return true;
+  if (input().size() < bulk_bytes_) return false;
+  about_.append(input().substr(0, bulk_bytes_));
+  Take(std::exchange(bulk_bytes_, 0));
+  EndLoginReply();
+  return !lost_;
+}
+
+void SourceLink::EndLoginReply() {
   if (--login_replies_ > 0) return;
+  if (IsShard(about_)) {
+    return Lose(Status::IoError(name_ + " has only a part of a Redis Cluster's keys: send "
+                                        "REPLICAOF NO ONE and use holdfast --copy"));
+  }
   phase_ = Phase::kAsked;
   if (options_.history.empty()) {
     Send({"PSYNC", "?", "-1"});

@@ -6,6 +6,9 @@
 //   ◀ +CONTINUE history                                                               ◀ stream
 //   ▶ REPLCONF ACK offset
 //
+// Before the first copy it also asks INFO and CLUSTER INFO: a shard of a Redis Cluster isn't
+// followed.
+//
 // Loop thread only.
 #pragma once
 
@@ -85,6 +88,9 @@ class SourceLink final : public net::ConnectionHandler {
   // Handles what comes before the snapshot or stream, as far as it has arrived.
   void ReadHead();
   void TakeLoginReply(const std::string& line);
+  // Takes what has come of a bulk reply. False when it isn't whole.
+  bool TakeBulk();
+  void EndLoginReply();
   void TakeAnswer(const std::string& line);
   void TakeSnapshotHead(const std::string& line);
   void Send(std::initializer_list<std::string_view> words);
@@ -98,6 +104,9 @@ class SourceLink final : public net::ConnectionHandler {
   std::unique_ptr<net::Connection> connection_;
   Phase phase_ = Phase::kLogin;
   int login_replies_ = 0;  // still to come
+  int questions_ = 0;      // the last of them, which may be refused
+  size_t bulk_bytes_ = 0;  // that come next, with their line end
+  std::string about_;      // the answers to those questions
   std::string history_;
   uint64_t offset_ = 0;
   std::string mark_;  // behind the snapshot; empty: it has a length

@@ -365,7 +365,7 @@ def commands_of_a_followed_redis_are_taken_as_sent():
             for line in link.makefile("rb"):
                 if line == b"PSYNC\r\n":
                     break
-                link.sendall({b"PING\r\n": b"+PONG\r\n", b"REPLCONF\r\n": b"+OK\r\n"}.get(line, b""))
+                link.sendall({b"PING\r\n": b"+PONG\r\n", b"REPLCONF\r\n": b"+OK\r\n", b"INFO\r\n": b"+OK\r\n"}.get(line, b""))
             listener.close()
             link.sendall(b"+FULLRESYNC %b 0\r\n$%d\r\n%b" % (b"a" * 40, len(snapshot), snapshot))
             link.sendall(b"".join(encode(*f"BF.{request}".split()) for request in requests))

@@ -12,7 +12,7 @@ from encrypted import TlsServer, certificates
 from harness import BINARY, PATIENCE, Server, clean_environment, equal, long, main, pause, ports, scaled, temp_dir, test, wait_for
 from nodes import cluster
 from placed import placed, stay, without
-from redis_servers import Redis, content, fill
+from redis_servers import Redis, content, fill, import_data
 from search_model import indexed, info
 from slots import key_of
 
@@ -176,8 +176,8 @@ def an_interrupted_copy_goes_on():
         equal((code, here("GET", "key:3"), here("GET", "key:4")), (2, b"3", b"newer here"), text)
         assert "left out 2: keys that are there already; --replace overwrites them" in text, text
         code, text = copy(redis, target, "--replace")
-        equal((code, here("GET", "key:3"), here("GET", "key:4"), here("GET", "only")), (0, b"newer there", b"4", b"here"), text)
-        assert "1 were here before" in text, text
+        equal((code, here("GET", "key:3"), here("GET", "key:4"), here("GET", "only")), (2, b"newer there", b"4", b"here"), text)
+        assert "left out 1: deletions of keys that only the target has" in text and "only" in text, text
 
 
 @test
@@ -223,7 +223,7 @@ def a_database_may_be_emptied_before_a_copy_goes_on():
         code, text = copy(redis, target)
         equal((code, content(here)), (0, content(there)), text)
         code, text = copy(other, target)
-        equal((code, here("GET", "a"), here("GET", "b")), (0, b"1", b"2"), text)
+        equal((code, here("GET", "a"), here("GET", "b")), (2, b"1", b"2"), text)  # only the target has a
 
 
 @test
@@ -396,24 +396,65 @@ def from_a_holdfast_over_tls():
         equal(list(content(here)), [(3, b"text")])
 
 
-@test
-def the_primaries_of_a_redis_cluster():
-    """Each refuses to answer for the keys of the others."""
-    options = {"cluster-enabled": "yes", "cluster-require-full-coverage": "no"}
-    primaries = [Redis(**options, **{"cluster-port": ports.take()}) for _ in range(2)]
-    target = Server()
-    with primaries[0].client() as first, primaries[1].client() as second, target.client() as here:
+def redis_cluster() -> list[Redis]:
+    """Two primaries with 200 keys."""
+    primaries = [Redis(**{"cluster-enabled": "yes", "cluster-port": ports.take()}) for _ in range(2)]
+    with primaries[0].client() as first, primaries[1].client() as second:
         first("CLUSTER", "ADDSLOTSRANGE", 0, 8000)
         second("CLUSTER", "ADDSLOTSRANGE", 8001, 16383)
+        first("CLUSTER", "MEET", "127.0.0.1", primaries[1].port, primaries[1].options["cluster-port"])
         for c in (first, second):
-            wait_for("it serves its keys", lambda: "cluster_state:ok" in c("CLUSTER", "INFO").decode())
+            wait_for("it serves its keys", lambda c=c: "cluster_state:ok" in c("CLUSTER", "INFO").decode())
             c("ACL", "SETUSER", "hosted", "on", ">pw", "~*", "+@all", "-config")  # so all keys are compared
             for i in range(200):
                 c.ask("SET", f"key:{i}", i, "PXAT", 4_000_000_000_000)
-        for primary in primaries:
-            code, text = Copying(url_of(primary, user="hosted:pw@"), target).end()
-            equal(code, 0, text)
-        equal((here("DBSIZE"), here("GET", "key:7"), here("PEXPIRETIME", "key:7")), (200, b"7", 4_000_000_000_000))
+    return primaries
+
+
+@test
+def all_primaries_of_a_redis_cluster():
+    primaries = redis_cluster()
+    clients = [primary.client() for primary in primaries]
+    clients[1]("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
+    for round_, user in enumerate(("", "hosted:pw@")):
+        target = Server()
+        tool = Copying(url_of(primaries[0], user=user), target)
+        tool.wait_for("press Enter")
+        for c in clients:
+            for i in range(10 * round_, 10 * round_ + 10):
+                c.ask("DEL", f"key:{i}")
+                c.ask("SET", f"new:{i}", i)
+        code, text = tool.end()
+        equal((code, "at 2 primaries" in text, "comparing all keys" in text), (0, True, bool(user)), text)
+        with target.client() as here:
+            equal(sorted(here("KEYS", "*")), sorted(key for c in clients for key in c("KEYS", "*")))
+            equal((here("GET", "key:77"), here("PEXPIRETIME", "key:77"), here("FCALL", "f", 0)), (b"77", 4_000_000_000_000, 7))
+    equal([c("CONFIG", "GET", "notify-keyspace-events")[1] for c in clients], [b"", b""])
+
+
+@test
+def slots_that_move_meanwhile_are_noticed():
+    primaries, target = redis_cluster(), Server()
+    tool = Copying(url_of(primaries[0]), target)
+    tool.wait_for("press Enter")
+    for primary in reversed(primaries):
+        primary.client()("CLUSTER", "SETSLOT", 0, "NODE", primaries[1].client()("CLUSTER", "MYID"))
+    code, text = tool.end()
+    assert code == 1 and "have gone to other primaries" in text, text
+    equal(copy(primaries[0], target)[0], 0)
+
+
+@test
+def one_shard_is_neither_followed_nor_a_whole_import():
+    shard = redis_cluster()[0]
+    with Server().client() as c:
+        c("REPLICAOF", "127.0.0.1", shard.port)
+        wait_for("it refuses", lambda: "only a part of a Redis Cluster" in c.info("replication").get("master_link_error", ""))
+    marked = temp_dir() / "dump.rdb"
+    marked.write_bytes(b"REDIS0012\xf4\1\1\0\0\1k\1v\xff" + bytes(8))
+    for file in (shard.snapshot(), marked):
+        code, text = import_data(file, "--dir", temp_dir() / "data")
+        assert code == 2 and "the other shards of a Redis Cluster" in text, text
 
 
 @test
@@ -505,7 +546,7 @@ def indexes_are_made_at_the_target():
     catalog.check_keys(there := target.client(db=2))
     equal((info(there, "a")["attributes"], there("DBSIZE")), (info(c, "j")["attributes"], c("DBSIZE")))
     c.pipeline([("FT.ALIASADD", "b", "j"), "FT.ALTER h SCHEMA ADD rest TAG".split()])
-    assert "The index h isn't copied: the target has another" in copy(source, target, "--replace")[1]
+    assert (done := copy(source, target, "--replace"))[0] == 2 and "left out 1: indexes: the target has another" in done[1], done
     equal(info(there, "j")["aliases"], [b"a", b"b"])
 
 

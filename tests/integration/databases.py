@@ -25,9 +25,11 @@ def fill(server: Server) -> None:
             equal(c.pipeline([("SELECT", db), ("MSET", "a", db, "b", -db)]), ["OK", "OK"])
 
 
-def copy(source: Server, target: Server) -> str:
+def copy(source: Server, target: Server, code: int = 0) -> str:
     command = [BINARY, "--copy", f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{target.port}"]
-    return subprocess.check_output(command, input="\n", env=clean_environment(), stderr=subprocess.STDOUT, text=True, timeout=120)
+    done = subprocess.run(command, input="\n", env=clean_environment(), capture_output=True, text=True, timeout=120, check=False)
+    equal(done.returncode, code, done.stdout + done.stderr)
+    return done.stdout
 
 
 @test
@@ -98,8 +100,8 @@ def indexes_of_missing_databases_are_reported():
     for target in (("--to", f"127.0.0.1:{imported.port}"), ("--dir", folder)):
         code, said = import_data(source.directory / "keys.rdb", *target)
         assert code == 2 and "left out 1: indexes of databases above 15" in said and "beyond" in said, said
-    said = copy(source, copied)
-    assert "The index beyond isn't copied: the target refuses SELECT 16" in said, said
+    said = copy(source, copied, code=2)
+    assert "left out 1: indexes: the target refuses SELECT 16" in said, said
     for server in (copied, imported, Server(folder)):
         equal(server.client(db=15)("FT._LIST"), source.client(db=15)("FT._LIST"))
 

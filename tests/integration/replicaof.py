@@ -438,7 +438,7 @@ def false_redis(stream: bytes, keys: bytes = b"") -> int:
             while b"PSYNC" not in asked:
                 more = link.recv(4096)
                 asked += more
-                link.sendall(b"+OK\r\n" * (more.count(b"PING") + more.count(b"REPLCONF")))
+                link.sendall(b"+OK\r\n" * (more.count(b"PING") + more.count(b"REPLCONF") + more.count(b"INFO")))
             snapshot = b"REDIS0009" + keys + b"\xff" + bytes(8)
             link.sendall(b"+FULLRESYNC %b 0\r\n$%d\r\n%b%b" % (b"a" * 40, len(snapshot), snapshot, stream))
             while link.recv(4096):
@@ -545,7 +545,7 @@ def nothing_is_taken_twice_when_the_connection_breaks():
             while b"PSYNC" not in asked or not asked.endswith(b"\r\n"):
                 more = link.recv(4096)
                 asked += more
-                link.sendall(b"+OK\r\n" * (more.count(b"PING") + more.count(b"REPLCONF")))
+                link.sendall(b"+OK\r\n" * (more.count(b"PING") + more.count(b"REPLCONF") + more.count(b"INFO")))
             return link, int(asked.split()[-1])
 
         equal(c("REPLICAOF", "127.0.0.1", listener.getsockname()[1]), "OK")

@@ -92,6 +92,10 @@ Status ImportParts(const std::string& path, const engine::Config& config,
 Result<Survey> SurveyFile(const std::string& path, ImportReport* report) {
   ASSIGN_OR_RETURN(ImportSource source, ImportSource::Open(storage::PosixFileSystem(), path));
   Survey survey;
+  // Older files don't say it themselves.
+  const Result<bool> has_nodes =
+      storage::PosixFileSystem()->Exists(storage::DirectoryOf(path) + "/nodes.conf");
+  bool is_of_cluster = has_nodes.ok() && has_nodes.value();
   while (true) {
     ASSIGN_OR_RETURN(const FilePart part, source.Next());
     if (part == FilePart::kEnd) break;
@@ -104,9 +108,16 @@ Result<Survey> SurveyFile(const std::string& path, ImportReport* report) {
     if (part != FilePart::kKey) continue;
     ++survey.keys;
     const data::RdbReader& key = source.part();
+    is_of_cluster |= key.is_of_cluster();
     if (key.database() < data::kLogicalDatabases) survey.databases |= uint32_t{1} << key.database();
   }
   survey.writer = source.writer();
+  if (is_of_cluster) {
+    report->LeftOut(
+        "the other shards of a Redis Cluster: import the file of each primary with --to, or use "
+        "--copy",
+        {});
+  }
   if (const uint64_t cut = source.cut_bytes(); cut > 0) {
     report->LeftOut(
         "a command at the end, of which only " + std::to_string(cut) + " bytes are there", {});

@@ -92,8 +92,8 @@ void CheckReplication(const Info& info, const Reply& commands, Findings* finding
         "--backup) has everything, locks and sequences too");
   } else if (At(info, "cluster_enabled") == "1") {
     findings->Stops(
-        "it is a part of a Redis Cluster, and only the keys of its own slots would come. Copy the "
-        "keys instead, by holdfast --copy for each primary");
+        "it is a part of a Redis Cluster, and has only the keys of its own slots. Copy the "
+        "keys instead, by holdfast --copy");
   } else if (knows && commands.elements[1].is_null()) {
     findings->Note(
         "it has no FAILOVER: pause its clients for the switch (CLIENT PAUSE), and then send "

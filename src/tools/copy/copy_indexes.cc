@@ -1,5 +1,7 @@
 #include "tools/copy/copy_indexes.h"
 
+#include <cstdio>
+
 #include "data/store/record.h"
 #include "redis/index_requests.h"
 
@@ -39,7 +41,7 @@ Result<bool> SelectIfThere(uint64_t database, redis::ServerClient* server) {
 }
 
 Status CopyIndexesOf(uint64_t database, redis::ServerClient* source, redis::ServerClient* target,
-                     absl::FunctionRef<void(const std::string&)> say) {
+                     ImportReport* report) {
   const Result<bool> source_has_it = SelectIfThere(database, source);
   if (!source_has_it.ok() || !source_has_it.value()) return source_has_it.status();
   const Result<bool> target_has_it = SelectIfThere(database, target);
@@ -47,14 +49,15 @@ Status CopyIndexesOf(uint64_t database, redis::ServerClient* source, redis::Serv
   const Result<resp::Reply> names = source->Ask({"FT._LIST"});
   RETURN_IF_ERROR(names.status());
   if (database == 0 && names.value().string.starts_with("NOPERM"))
-    say("Its indexes can't be read, and aren't copied: " + names.value().string);
+    std::printf("Its indexes, if it has any, can't be read, and aren't copied: %s\n",
+                names.value().string.c_str());
   for (const resp::Reply& name : names.value().elements) {
     const Result<std::string> fault =
         target_has_it.value() ? CopyIndex(name.string, source, target)
                               : "the target refuses SELECT " + std::to_string(database) +
                                     ". Check its option databases and the user's rights";
     RETURN_IF_ERROR(fault.status());
-    if (!fault.value().empty()) say("The index " + name.string + " isn't copied: " + fault.value());
+    if (!fault.value().empty()) report->LeftOut("indexes: " + fault.value(), name.string);
   }
   return Status::Ok();
 }
@@ -62,10 +65,10 @@ Status CopyIndexesOf(uint64_t database, redis::ServerClient* source, redis::Serv
 }  // namespace
 
 Status CopyIndexes(std::optional<uint64_t> only, redis::ServerClient* source,
-                   redis::ServerClient* target, absl::FunctionRef<void(const std::string&)> say) {
+                   redis::ServerClient* target, ImportReport* report) {
   for (uint64_t database = 0; database < data::kLogicalDatabases; ++database) {
     if (only.value_or(database) != database) continue;
-    RETURN_IF_ERROR(CopyIndexesOf(database, source, target, say));
+    RETURN_IF_ERROR(CopyIndexesOf(database, source, target, report));
   }
   return Status::Ok();
 }

@@ -13,7 +13,6 @@
 
 #include "base/clock.h"
 #include "config/redact.h"
-#include "config/tls_options.h"
 #include "data/store/record.h"
 #include "server/server_info.h"
 #include "tools/copy/copy_indexes.h"
@@ -76,7 +75,7 @@ Result<bool> CopyRun::Run() {
     on_hangup.emplace(&loop_, SIGHUP, [this] { Interrupt(); });
   }
   const Result<bool> outcome = CopyAll();
-  RestoreSetting();
+  source_.RestoreSettings();
   // Nothing was copied before.
   if (outcome.ok() || prepared_.empty()) return outcome;
   std::string why = interrupted_ ? "interrupted" : outcome.status().message();
@@ -94,29 +93,14 @@ Result<bool> CopyRun::Run() {
 void CopyRun::Interrupt() {
   if (interrupted_) _exit(1);  // the second time: it hangs
   interrupted_ = true;
-  for (redis::ServerClient* client : {source_.get(), source_values_.get(), target_.get(),
-                                      target_values_.get(), target_writes_.get()}) {
+  source_.End(Status::IoError("interrupted"));
+  for (redis::ServerClient* client : {target_.get(), target_values_.get(), target_writes_.get()}) {
     if (client != nullptr) client->End(Status::IoError("interrupted"));
   }
 }
 
-Result<std::unique_ptr<redis::ServerClient>> CopyRun::ConnectSource() {
-  std::unique_ptr<net::TlsStream> tls;
-  if (call_.source.tls) {
-    Result<std::unique_ptr<net::TlsStream>> dialed =
-        net::TlsContext::DialServer(TlsOptionsOf(config_), call_.source.host);
-    RETURN_IF_ERROR(dialed.status());
-    tls = std::move(dialed).value();
-  }
-  return redis::ServerClient::Connect(&loop_, call_.source.login, std::move(tls));
-}
-
 Status CopyRun::Connect() {
-  for (std::unique_ptr<redis::ServerClient>* client : {&source_, &source_values_}) {
-    Result<std::unique_ptr<redis::ServerClient>> connected = ConnectSource();
-    RETURN_IF_ERROR(connected.status());
-    *client = std::move(connected).value();
-  }
+  RETURN_IF_ERROR(source_.Connect());
   for (std::unique_ptr<redis::ServerClient>* client :
        {&target_, &target_values_, &target_writes_}) {
     Result<std::unique_ptr<redis::ServerClient>> connected =
@@ -129,22 +113,18 @@ Status CopyRun::Connect() {
     RETURN_IF_ERROR(selected.status());
     if (!selected.value().is_error()) databases_ = database + 1;
   }
-  copier_ = std::make_unique<KeyCopier>(source_values_.get(), target_writes_.get(),
-                                        target_values_.get(), call_.replaces);
-  return copier_->AskForAbilities();
+  copier_ = std::make_unique<KeyCopier>(target_writes_.get(), target_values_.get(), call_.replaces);
+  return copier_->AskForAbilities(source_.primaries().front().values.get());
 }
 
 Result<bool> CopyRun::CopyAll() {
   RETURN_IF_ERROR(Connect());
   if (interrupted_) return Status::IoError("interrupted");
-  const Result<resp::Reply> about = source_->Ask({"INFO"});
-  RETURN_IF_ERROR(CheckAnswer(*source_, about));
-  const Info there = ReadInfo(about.value().string);
-  is_from_holdfast_ = there.contains("holdfast_version");
+  const Info& there = source_.info();
   const Result<resp::Reply> target = target_->Ask({"INFO"});
   RETURN_IF_ERROR(target.status());
   if (AreOne(there, ReadInfo(target.value().string))) {
-    return Status::InvalidArgument(source_->address() + " and " + target_->address() +
+    return Status::InvalidArgument(source_.address() + " and " + target_->address() +
                                    " are the same server or cluster: --copy names the source, and "
                                    "--to a Holdfast for its keys");
   }
@@ -152,23 +132,20 @@ Result<bool> CopyRun::CopyAll() {
   RETURN_IF_ERROR(databases.status());
   uint64_t keys = 0;
   for (const auto& [database, count] : databases.value()) keys += count;
-  const std::string& name = source_->address();
-  Say(name + ": " + ProgramOf(there) + " with " + Keys(keys));
+  const std::string& name = source_.address();
+  const size_t primaries = source_.primaries().size();
+  Say(name + ": " + ProgramOf(there) + " with " + Keys(keys) +
+      (primaries > 1 ? " at " + std::to_string(primaries) + " primaries" : ""));
   // A node of a Holdfast cluster doesn't count a SWAPDB that came through another one.
   const bool may_tell =
-      !is_from_holdfast_ || At(there, "cluster_id").find_first_not_of('0') == std::string::npos;
-  if (may_tell) {
-    Result<std::unique_ptr<redis::ServerClient>> listener = ConnectSource();
-    RETURN_IF_ERROR(listener.status());
-    RETURN_IF_ERROR(
-        events_.Begin(std::move(listener).value(), source_.get(), call_.events_are_set).status());
-  }
+      !source_.is_holdfast() || At(there, "cluster_id").find_first_not_of('0') == std::string::npos;
+  if (may_tell) RETURN_IF_ERROR(source_.BeginEvents(call_.events_are_set));
   RETURN_IF_ERROR(PrepareMarked());
   RETURN_IF_ERROR(CopyFunctions());
   RETURN_IF_ERROR(Pass(/*compares=*/false));
   Say("copied " + Keys(copier_->written()));
-  if (events_.complete()) RETURN_IF_ERROR(CompareAll());
-  if (may_tell && !events_.complete()) {
+  if (source_.HasAllEvents()) RETURN_IF_ERROR(CompareAll());
+  if (may_tell && !source_.HasAllEvents()) {
     Say("It doesn't tell of all changes, so all keys are compared in the last round. To make that "
         "short, set " +
         std::string(kEventsOption) + " to KA there, and use --events.");
@@ -181,8 +158,13 @@ Result<bool> CopyRun::CopyAll() {
     RETURN_IF_ERROR(same.status());
     std::fputs(numbers_.c_str(), stdout);
     if (same.value()) {
-      RETURN_IF_ERROR(CopyIndexes(call_.source.database, source_.get(), target_.get(), Say));
+      RETURN_IF_ERROR(source_.CheckSameSlots());
+      for (CopySource::Primary& primary : source_.primaries()) {
+        RETURN_IF_ERROR(
+            CopyIndexes(call_.source.database, primary.asks.get(), target_.get(), &report_));
+      }
       RETURN_IF_ERROR(RemoveMarks());
+      NoteKeysOnlyHere();
     }
     if (same.value() || input_ended_) return same;
     Say("Stop it, then press Enter again.");
@@ -192,11 +174,11 @@ Result<bool> CopyRun::CopyAll() {
 Status CopyRun::CompareAll() {
   copier_->untold().clear();
   RETURN_IF_ERROR(Pass(/*compares=*/true));
-  events_.CatchUp(copier_.get());
-  if (!copier_->untold().empty()) events_.End();
+  source_.CatchUp(copier_.get());
+  if (!copier_->untold().empty()) source_.EndEvents();
   const Result<bool> settled = CopyUntilQuiet();
   RETURN_IF_ERROR(settled.status());
-  if (!events_.complete()) return Status::Ok();
+  if (!source_.HasAllEvents()) return Status::Ok();
   const size_t changes = copier_->changed().size();
   Say("compared all keys: both sides are the same" +
       (changes == 0 ? std::string() : " but for " + std::to_string(changes) + " changes") +
@@ -204,30 +186,43 @@ Status CopyRun::CompareAll() {
   return Status::Ok();
 }
 
+Result<std::optional<CopyRun::Libraries>> CopyRun::AskForLibraries() {
+  Libraries all;
+  for (CopySource::Primary& primary : source_.primaries()) {
+    ASSIGN_OR_RETURN(const resp::Reply list, primary.asks->Ask({"FUNCTION", "LIST", "WITHCODE"}));
+    if (list.is_error()) {
+      const std::string count = At(source_.info(), "number_of_libraries");
+      // Redis before 7.0 has none.
+      const bool has_none = count.empty() ? list.string.contains("unknown command") : count == "0";
+      if (!has_none) function_faults_.push_back("they can't be read: " + list.string);
+      return std::optional<Libraries>();
+    }
+    for (const resp::Reply& library : list.elements) {
+      const std::string name = TextIn(library, "library_name");
+      const std::string code = TextIn(library, "library_code");
+      if (all.emplace(name, code).first->second == code) continue;
+      function_faults_.push_back(primary.asks->address() + " has another version of " + name);
+    }
+  }
+  return std::optional(std::move(all));
+}
+
 Status CopyRun::CopyFunctions() {
   if (!reads_functions_) return Status::Ok();
-  const Result<resp::Reply> there = source_->Ask({"FUNCTION", "LIST", "WITHCODE"});
-  RETURN_IF_ERROR(there.status());
-  if (there.value().is_error()) {
-    // Redis before 7.0 has none.
-    const bool has_none = there.value().string.find("unknown command") != std::string::npos;
-    if (!has_none) Say("Its functions can't be read, and aren't copied: " + there.value().string);
-    reads_functions_ = false;
-    return Status::Ok();
-  }
   function_faults_.clear();
+  ASSIGN_OR_RETURN(const std::optional<Libraries> there, AskForLibraries());
+  reads_functions_ = there.has_value();
+  if (!reads_functions_) return Status::Ok();
   // First, since another library may have their functions now.
-  RETURN_IF_ERROR(DeleteGoneLibraries(there.value()));
-  if (there.value().elements.empty()) return Status::Ok();
+  RETURN_IF_ERROR(DeleteGoneLibraries(*there));
+  if (there->empty()) return Status::Ok();
   const Result<resp::Reply> here = target_->Ask({"FUNCTION", "LIST", "WITHCODE"});
   RETURN_IF_ERROR(CheckAnswer(*target_, here));
   std::set<std::string> codes;
   for (const resp::Reply& library : here.value().elements) {
     codes.insert(TextIn(library, "library_code"));
   }
-  for (const resp::Reply& library : there.value().elements) {
-    const std::string code = TextIn(library, "library_code");
-    const std::string name = TextIn(library, "library_name");
+  for (const auto& [name, code] : *there) {
     if (codes.contains(code)) {
       libraries_.insert(name);  // as good as a copy
       continue;
@@ -245,9 +240,9 @@ Status CopyRun::CopyFunctions() {
   return Status::Ok();
 }
 
-Status CopyRun::DeleteGoneLibraries(const resp::Reply& at_source) {
+Status CopyRun::DeleteGoneLibraries(const Libraries& at_source) {
   std::set<std::string> gone = libraries_;
-  for (const resp::Reply& library : at_source.elements) gone.erase(TextIn(library, "library_name"));
+  for (const auto& [name, code] : at_source) gone.erase(name);
   for (const std::string& name : gone) {
     const Result<resp::Reply> reply = target_->Ask({"FUNCTION", "DELETE", name});
     RETURN_IF_ERROR(reply.status());
@@ -261,19 +256,19 @@ Status CopyRun::DeleteGoneLibraries(const resp::Reply& at_source) {
 }
 
 Result<CopyRun::Databases> CopyRun::AskForDatabases() {
-  const Result<resp::Reply> reply = source_->Ask({"INFO", "keyspace"});
-  RETURN_IF_ERROR(CheckAnswer(*source_, reply));
-  Databases databases = DatabasesOf(ReadInfo(reply.value().string));
+  ASSIGN_OR_RETURN(Databases databases, source_.CountByInfo());
+  redis::ServerClient& node = *source_.primaries().front().asks;
   // Its INFO counts only the partitions of which that node has a copy.
-  for (uint64_t database = 0; is_from_holdfast_ && database < data::kLogicalDatabases; ++database) {
+  for (uint64_t database = 0; source_.is_holdfast() && database < data::kLogicalDatabases;
+       ++database) {
     if (call_.source.database.value_or(database) != database) continue;
-    const Result<resp::Reply> selected = source_->Ask({"SELECT", std::to_string(database)});
+    const Result<resp::Reply> selected = node.Ask({"SELECT", std::to_string(database)});
     if (selected.ok() && selected.value().string.starts_with("NOPERM")) continue;
     if (selected.ok() && selected.value().string.starts_with("ERR") &&
         database >= data::kDefaultDatabases)
       break;
-    RETURN_IF_ERROR(CheckAnswer(*source_, selected));
-    const Result<int64_t> keys = Count(source_.get());
+    RETURN_IF_ERROR(CheckAnswer(node, selected));
+    const Result<int64_t> keys = source_.Count();
     RETURN_IF_ERROR(keys.status());
     if (keys.value() > 0) databases[database] = static_cast<uint64_t>(keys.value());
   }
@@ -346,46 +341,59 @@ Status CopyRun::Pass(bool compares) {
   uint64_t seen = 0;
   for (const auto& [database, count] : databases.value()) {
     RETURN_IF_ERROR(Prepare(database));
-    RETURN_IF_ERROR(copier_->Begin(database, compares || not_empty_.contains(database)));
     // Some of them may be gone; the others come again.
     absl::erase_if(copier_->left_out(),
                    [of = database](const auto& entry) { return entry.first.first == of; });
-    KeyLister lister(source_.get(), /*measures=*/true);
-    RETURN_IF_ERROR(lister.Begin(database));
-    while (true) {
-      Result<std::vector<ListedKey>> keys = lister.Next();
-      RETURN_IF_ERROR(keys.status());
-      if (keys.value().empty()) break;
-      seen += keys.value().size();
-      RETURN_IF_ERROR(copier_->Add(std::move(keys).value()));
-      events_.Take(copier_.get());
-      progress.At(std::min(seen, all), all, seen);
+    for (CopySource::Primary& primary : source_.primaries()) {
+      RETURN_IF_ERROR(PassOver(&primary, database, compares, [&](size_t keys) {
+        seen += keys;
+        progress.At(std::min(seen, all), all, seen);
+      }));
     }
-    RETURN_IF_ERROR(copier_->Finish());
   }
   progress.End();
   return Status::Ok();
 }
 
+Status CopyRun::PassOver(CopySource::Primary* primary, uint64_t database, bool compares,
+                         absl::FunctionRef<void(size_t keys)> note) {
+  RETURN_IF_ERROR(
+      copier_->Begin(primary->values.get(), database, compares || not_empty_.contains(database)));
+  KeyLister lister(primary->asks.get(), /*measures=*/true);
+  RETURN_IF_ERROR(lister.Begin(database));
+  while (true) {
+    ASSIGN_OR_RETURN(std::vector<ListedKey> keys, lister.Next());
+    if (keys.empty()) return copier_->Finish();
+    note(keys.size());
+    RETURN_IF_ERROR(copier_->Add(std::move(keys)));
+    source_.TakeEvents(copier_.get());
+    if (IsKeepAliveDue()) RETURN_IF_ERROR(source_.KeepAlive(/*busy=*/primary));
+  }
+}
+
 Status CopyRun::CopyChanged() {
   copier_->untold().clear();
-  std::map<uint64_t, std::vector<std::string>> changed;
-  for (const KeyPlace& place : std::exchange(copier_->changed(), {})) {
+  // By database and primary.
+  std::map<std::pair<uint64_t, size_t>, std::vector<std::string>> changed;
+  for (const auto& [database, name] : std::exchange(copier_->changed(), {})) {
     const bool is_wanted =
-        place.first < databases_ && call_.source.database.value_or(place.first) == place.first;
-    if (is_wanted) changed[place.first].push_back(place.second);
+        database < databases_ && call_.source.database.value_or(database) == database;
+    if (is_wanted) changed[{database, source_.OwnerOf(name)}].push_back(name);
   }
-  for (auto& [database, names] : changed) {
+  for (auto& [place, names] : changed) {
+    const auto [database, owner] = place;
+    const CopySource::Primary& primary = source_.primaries()[owner];
+    redis::ServerClient* const asks = primary.asks.get();
     RETURN_IF_ERROR(Prepare(database));
-    RETURN_IF_ERROR(CheckAnswer(*source_, source_->Ask({"SELECT", std::to_string(database)})));
-    RETURN_IF_ERROR(copier_->Begin(database, /*compares=*/true));
+    RETURN_IF_ERROR(CheckAnswer(*asks, asks->Ask({"SELECT", std::to_string(database)})));
+    RETURN_IF_ERROR(copier_->Begin(primary.values.get(), database, /*compares=*/true));
     for (size_t at = 0; at < names.size();) {
       std::vector<ListedKey> keys;
       for (; at < names.size() && keys.size() < kKeysOfBatch; ++at) {
         keys.push_back({std::move(names[at])});
       }
-      AskForSizes(source_.get(), keys);
-      RETURN_IF_ERROR(TakeSizes(source_.get(), &keys));
+      AskForSizes(asks, keys);
+      RETURN_IF_ERROR(TakeSizes(asks, &keys));
       RETURN_IF_ERROR(copier_->Add(std::move(keys)));
     }
     RETURN_IF_ERROR(copier_->Finish());
@@ -395,7 +403,7 @@ Status CopyRun::CopyChanged() {
 
 Result<bool> CopyRun::CopyUntilQuiet() {
   for (int round = 0; round < kQuietRounds; ++round) {
-    events_.CatchUp(copier_.get());
+    source_.CatchUp(copier_.get());
     if (copier_->changed().empty()) return true;
     RETURN_IF_ERROR(CopyChanged());
   }
@@ -403,10 +411,13 @@ Result<bool> CopyRun::CopyUntilQuiet() {
 }
 
 Status CopyRun::FindGone(uint64_t database) {
-  RETURN_IF_ERROR(CheckAnswer(*source_, source_->Ask({"SELECT", std::to_string(database)})));
+  RETURN_IF_ERROR(source_.Select(database));
   KeyLister lister(target_.get(), /*measures=*/false);
   RETURN_IF_ERROR(lister.Begin(database));
   absl::flat_hash_set<KeyPlace> foreign;  // that are still there
+  const auto owner_of = [this](const KeyPlace& place) -> redis::ServerClient& {
+    return *source_.primaries()[source_.OwnerOf(place.second)].asks;
+  };
   while (true) {
     Result<std::vector<ListedKey>> keys = lister.Next();
     RETURN_IF_ERROR(keys.status());
@@ -414,17 +425,16 @@ Status CopyRun::FindGone(uint64_t database) {
     std::vector<KeyPlace> copies;
     for (ListedKey& key : keys.value()) {
       KeyPlace place(database, std::move(key.name));
-      // Another primary of a Redis Cluster may have those, and this one would refuse to answer.
       if (copier_->foreign().contains(place)) {
         foreign.insert(std::move(place));
       } else if (place.second != kCopyMark) {
         copies.push_back(std::move(place));
       }
     }
-    for (const KeyPlace& place : copies) source_->Send({"EXISTS", place.second});
+    for (const KeyPlace& place : copies) owner_of(place).Send({"EXISTS", place.second});
     for (KeyPlace& place : copies) {
-      const Result<resp::Reply> exists = source_->Receive();
-      RETURN_IF_ERROR(CheckAnswer(*source_, exists));
+      const Result<resp::Reply> exists = owner_of(place).Receive();
+      RETURN_IF_ERROR(CheckAnswer(owner_of(place), exists));
       if (exists.value().integer == 0) copier_->changed().insert(std::move(place));
     }
   }
@@ -444,26 +454,29 @@ Status CopyRun::Follow() {
   const bool is_terminal = isatty(STDERR_FILENO) == 1;
   const uint64_t before = copier_->written();
   uint64_t said = 0;
-  int64_t alive_ms = SystemClock()->MonotonicMs();
   while (!LineCame(&input_ended_)) {
     Pause(kFollowPauseMs);
-    events_.Take(copier_.get());
+    source_.TakeEvents(copier_.get());
     RETURN_IF_ERROR(CopyChanged());
     if (const uint64_t copied = copier_->written() - before; is_terminal && copied != said) {
       said = copied;
       std::fprintf(stderr, "\r%llu changes copied ", static_cast<unsigned long long>(said));
     }
-    const int64_t now_ms = SystemClock()->MonotonicMs();
-    if (now_ms - alive_ms < kKeepAliveMs && !interrupted_) continue;
-    alive_ms = now_ms;
-    RETURN_IF_ERROR(KeepAlive());
+    if (IsKeepAliveDue() || interrupted_) RETURN_IF_ERROR(KeepAlive());
   }
   return Status::Ok();
 }
 
+bool CopyRun::IsKeepAliveDue() {
+  const int64_t now_ms = SystemClock()->MonotonicMs();
+  if (now_ms - alive_ms_ < kKeepAliveMs) return false;
+  alive_ms_ = now_ms;
+  return true;
+}
+
 Status CopyRun::KeepAlive() {
-  for (redis::ServerClient* client : {source_.get(), source_values_.get(), target_.get(),
-                                      target_values_.get(), target_writes_.get()}) {
+  RETURN_IF_ERROR(source_.KeepAlive(/*busy=*/nullptr));
+  for (redis::ServerClient* client : {target_.get(), target_values_.get(), target_writes_.get()}) {
     RETURN_IF_ERROR(CheckAnswer(*client, client->Ask({"PING"})));
   }
   return Status::Ok();
@@ -472,7 +485,7 @@ Status CopyRun::KeepAlive() {
 Result<bool> CopyRun::FinishUp() {
   RETURN_IF_ERROR(CopyFunctions());  // that came meanwhile
   for (int round = 0; round < kLastRounds; ++round) {
-    const bool follows = events_.complete();
+    const bool follows = source_.HasAllEvents();
     if (!follows || round > 0) {
       Say("comparing all keys");
       RETURN_IF_ERROR(Pass(/*compares=*/true));
@@ -485,21 +498,21 @@ Result<bool> CopyRun::FinishUp() {
     RETURN_IF_ERROR(same.status());
     if (same.value() && follows) {
       Pause(kQuietMs);
-      events_.CatchUp(copier_.get());
-      RETURN_IF_ERROR(events_.Check(source_.get()));
+      source_.CatchUp(copier_.get());
+      RETURN_IF_ERROR(source_.CheckEvents());
       if (copier_->changed().empty()) {
         copier_->NoteStreams();
         RETURN_IF_ERROR(CopyChanged());  // leaves those that differed
       }
     }
     if (!copier_->changed().empty()) {
-      numbers_ = "Something still writes to " + source_->address() + ": ";
+      numbers_ = "Something still writes to " + source_.address() + ": ";
       engine::AppendQuoted(copier_->changed().begin()->second, &numbers_);
       numbers_ += " has changed.\n";
       return false;
     }
     // Events may have been lost, or not have told everything.
-    if (same.value() && follows == events_.complete()) return true;
+    if (same.value() && follows == source_.HasAllEvents()) return true;
   }
   numbers_ += "The numbers differ, so something still writes to one of both.\n";
   return false;
@@ -521,21 +534,15 @@ Result<bool> CopyRun::HaveSameNumbers() {
   return is_same;
 }
 
-Result<int64_t> CopyRun::Count(redis::ServerClient* client) {
-  const Result<resp::Reply> size = client->Ask({"DBSIZE"});
-  RETURN_IF_ERROR(CheckAnswer(*client, size));
-  return size.value().integer;
-}
-
 Result<bool> CopyRun::HasSameNumber(uint64_t database) {
-  RETURN_IF_ERROR(CheckAnswer(*source_, source_->Ask({"SELECT", std::to_string(database)})));
+  RETURN_IF_ERROR(source_.Select(database));
   RETURN_IF_ERROR(CheckAnswer(*target_, target_->Ask({"SELECT", std::to_string(database)})));
   const auto of_database = [database](const auto& place) { return place.first == database; };
   const int64_t before = std::ranges::count_if(copier_->foreign(), of_database);
   const int64_t left_out = std::ranges::count_if(
       copier_->left_out(), [&](const auto& entry) { return of_database(entry.first); });
   const int64_t only_here = before + (marked_.contains(database) ? 1 : 0);
-  const Result<int64_t> at_first = Count(target_.get());
+  const Result<int64_t> at_first = CountKeys(target_.get());
   RETURN_IF_ERROR(at_first.status());
   int64_t there = 0;
   int64_t here = 0;
@@ -543,10 +550,10 @@ Result<bool> CopyRun::HasSameNumber(uint64_t database) {
   for (const bool again : {false, true}) {
     // Redis counts keys that have expired until it comes across them.
     if (again) RETURN_IF_ERROR(VisitAll(database));
-    const Result<int64_t> at_source = Count(source_.get());
+    const Result<int64_t> at_source = source_.Count();
     RETURN_IF_ERROR(at_source.status());
     if (again) Pause(kExpiryPauseMs);
-    const Result<int64_t> at_target = Count(target_.get());
+    const Result<int64_t> at_target = CountKeys(target_.get());
     RETURN_IF_ERROR(at_target.status());
     there = at_source.value();
     here = at_target.value();
@@ -565,13 +572,15 @@ Result<bool> CopyRun::HasSameNumber(uint64_t database) {
 }
 
 Status CopyRun::VisitAll(uint64_t database) {
-  KeyLister lister(source_.get(), /*measures=*/false);
-  RETURN_IF_ERROR(lister.Begin(database));
-  while (true) {
-    const Result<std::vector<ListedKey>> keys = lister.Next();
-    RETURN_IF_ERROR(keys.status());
-    if (keys.value().empty()) return Status::Ok();
+  for (CopySource::Primary& primary : source_.primaries()) {
+    KeyLister lister(primary.asks.get(), /*measures=*/false);
+    RETURN_IF_ERROR(lister.Begin(database));
+    while (true) {
+      ASSIGN_OR_RETURN(const std::vector<ListedKey> keys, lister.Next());
+      if (keys.empty()) break;
+    }
   }
+  return Status::Ok();
 }
 
 Status CopyRun::RemoveMarks() {
@@ -582,23 +591,19 @@ Status CopyRun::RemoveMarks() {
   return Status::Ok();
 }
 
-// By a connection of its own, since the others may have ended.
-void CopyRun::RestoreSetting() {
-  const std::string* setting = events_.setting_before();
-  if (setting == nullptr) return;
-  const Result<std::unique_ptr<redis::ServerClient>> client = ConnectSource();
-  if (client.ok()) {
-    const Result<resp::Reply> reply =
-        client.value()->Ask({"CONFIG", "SET", kEventsOption, *setting});
-    if (reply.ok() && !reply.value().is_error()) return;
+// Nothing tells them from copies of an earlier run, which the source may have deleted since.
+void CopyRun::NoteKeysOnlyHere() {
+  for (const KeyPlace& place : copier_->foreign()) {
+    if (copier_->left_out().contains(place)) continue;
+    report_.LeftOut(
+        "deletions of keys that only the target has; they stay, even if an earlier copy brought "
+        "them",
+        place.second);
   }
-  std::fprintf(stderr, "%s: set %s back to '%s', which it was before\n",
-               call_.source.login.address.c_str(), std::string(kEventsOption).c_str(),
-               setting->c_str());
 }
 
 ImportReport CopyRun::Report() const {
-  ImportReport report;
+  ImportReport report = report_;
   if (copier_ == nullptr) return report;
   for (const auto& [place, why] : copier_->left_out()) report.LeftOut(why, place.second);
   for (const uint64_t database : too_high_) {

@@ -36,8 +36,8 @@ bool IsStream(const std::string& payload) {
 
 }  // namespace
 
-Status KeyCopier::AskForAbilities() {
-  const Result<resp::Reply> reply = source_.Ask({"PEXPIRETIME", kCopyMark});
+Status KeyCopier::AskForAbilities(redis::ServerClient* source) {
+  const Result<resp::Reply> reply = source->Ask({"PEXPIRETIME", kCopyMark});
   RETURN_IF_ERROR(reply.status());
   const std::string& error = reply.value().string;
   // In a Redis Cluster the key may belong to another node.
@@ -46,13 +46,14 @@ Status KeyCopier::AskForAbilities() {
   return Status::Ok();
 }
 
-Status KeyCopier::Begin(uint64_t database, bool compares) {
+Status KeyCopier::Begin(redis::ServerClient* source, uint64_t database, bool compares) {
   RETURN_IF_ERROR(Finish());
   compares_ = compares;
-  if (database == database_) return Status::Ok();
-  for (redis::ServerClient* client : {&source_, &target_, &target_reads_}) {
+  if (source == source_ && database == database_) return Status::Ok();
+  for (redis::ServerClient* client : {source, &target_, &target_reads_}) {
     RETURN_IF_ERROR(CheckAnswer(*client, client->Ask({"SELECT", std::to_string(database)})));
   }
+  source_ = source;
   database_ = database;
   return Status::Ok();
 }
@@ -72,7 +73,7 @@ Status KeyCopier::Add(std::vector<ListedKey> keys) {
 
 Status KeyCopier::AskForBatch() {
   if (added_.empty()) return Status::Ok();
-  AskFor(added_, &source_);
+  AskFor(added_, source_);
   if (compares_) AskFor(added_, &target_reads_);
   reading_.push_back(std::exchange(added_, {}));
   added_bytes_ = 0;
@@ -121,7 +122,7 @@ Status KeyCopier::TakeBatch() {
   reading_.pop_front();
   const size_t earlier = writing_.size();
   for (const std::string& key : batch) {
-    const Result<Reading> source = Read(&source_);
+    const Result<Reading> source = Read(source_);
     RETURN_IF_ERROR(source.status());
     ++read_;
     if (source.value().payload.has_value()) read_bytes_ += source.value().payload->size();

@@ -32,16 +32,15 @@ class KeyCopier {
  public:
   // The clients ask for nothing else between Add and Finish. `target_reads` is one of the target,
   // too. `replaces`: keys that were at the target before.
-  KeyCopier(redis::ServerClient* source, redis::ServerClient* target,
-            redis::ServerClient* target_reads, bool replaces)
-      : source_(*source), target_(*target), target_reads_(*target_reads), replaces_(replaces) {}
+  KeyCopier(redis::ServerClient* target, redis::ServerClient* target_reads, bool replaces)
+      : target_(*target), target_reads_(*target_reads), replaces_(replaces) {}
 
   // Whether the source tells when a key expires (PEXPIRETIME), and not only how long it lives.
-  Status AskForAbilities();
+  Status AskForAbilities(redis::ServerClient* source);
 
-  // All following keys are in this database. `compares`: what is the same on both sides is left
-  // alone, and the others go into changed(), to be compared once more.
-  Status Begin(uint64_t database, bool compares);
+  // All following keys are in this database of this source. `compares`: what is the same on both
+  // sides is left alone, and the others go into changed(), to be compared once more.
+  Status Begin(redis::ServerClient* source, uint64_t database, bool compares);
   // Begins to copy these keys, or to delete what the source doesn't have.
   Status Add(std::vector<ListedKey> keys);
   // Waits until all of it is done.
@@ -85,7 +84,7 @@ class KeyCopier {
   // Takes the answers for so many of the keys that were written.
   Status Confirm(size_t count);
 
-  redis::ServerClient& source_;
+  redis::ServerClient* source_ = nullptr;  // null before Begin
   redis::ServerClient& target_;
   redis::ServerClient& target_reads_;
   const bool replaces_;

@@ -19,6 +19,12 @@ Status CheckAnswer(const redis::ServerClient& client, const Result<resp::Reply>&
   return Status::IoError(text);
 }
 
+Result<int64_t> CountKeys(redis::ServerClient* client) {
+  const Result<resp::Reply> size = client->Ask({"DBSIZE"});
+  RETURN_IF_ERROR(CheckAnswer(*client, size));
+  return size.value().integer;
+}
+
 void AskForSizes(redis::ServerClient* client, const std::vector<ListedKey>& keys) {
   for (const ListedKey& key : keys) client->Send({"MEMORY", "USAGE", key.name});
 }

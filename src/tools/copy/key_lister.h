@@ -49,6 +49,9 @@ class KeyLister {
 void AskForSizes(redis::ServerClient* client, const std::vector<ListedKey>& keys);
 Status TakeSizes(redis::ServerClient* client, std::vector<ListedKey>* keys);
 
+// The keys of the database that is selected.
+Result<int64_t> CountKeys(redis::ServerClient* client);
+
 // An error of the server as a status, with what to do about it.
 Status CheckAnswer(const redis::ServerClient& client, const Result<resp::Reply>& reply);
 
