@@ -22,4 +22,7 @@ inline constexpr std::string_view kPreviousRelease = "0.5.0";
 // another one.
 inline constexpr uint16_t kProtocolWithValkeysDialect = 8;
 
+// DUMP has a key's fence and a stream's requests (rdb/dump.h). RESTORE of 0.5.0 would refuse those.
+inline constexpr uint16_t kProtocolWithWholeCopies = 8;
+
 }  // namespace holdfast

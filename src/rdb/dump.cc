@@ -45,10 +45,28 @@ uint8_t DumpTypeOf(ObjectType type) {
   return kDumpModule;
 }
 
+void AppendDumpField(std::string* out, std::string_view name, std::string_view value) {
+  out->push_back(static_cast<char>(kAbout));
+  AppendRdbString(out, name);
+  AppendRdbString(out, value);
+}
+
+void AppendDumpFields(const Object& object, absl::FunctionRef<void()> step, std::string* out) {
+  if (object.type() == ObjectType::kStream) {
+    const auto* requests = static_cast<const StreamObject&>(*object.collection()).requests();
+    if (requests != nullptr)
+      AppendDumpField(out, kRequestsField, DumpStreamRequests(*requests, step));
+  }
+  if (object.fence() != 0 && !HasElements(object.type())) {
+    AppendDumpField(out, kFenceField, std::to_string(object.fence()));
+  }
+}
+
 }  // namespace
 
-std::string EncodeDump(const Object& object, absl::FunctionRef<void()> step) {
+std::string EncodeDump(const Object& object, absl::FunctionRef<void()> step, bool with_fields) {
   std::string out = EncodeDumpBody(object, step);
+  if (with_fields) AppendDumpFields(object, step, &out);
   AppendDumpFooter(&out, step);
   return out;
 }

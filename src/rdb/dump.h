@@ -1,6 +1,6 @@
 // DUMP payloads: one value in the form that RESTORE takes, here and in Redis.
 //
-//     type(1) | value | RDB version(u16 LE) | CRC64 of everything before(u64 LE)
+//     type(1) | value | fields | RDB version(u16 LE) | CRC64 of everything before(u64 LE)
 //
 // `type` is one of dump_types.h, and these are written:
 //     0 string           an RDB string
@@ -16,6 +16,11 @@
 //                        RDB string
 // Read are all that Redis since 2.2 and Valkey have written (dump_read.h). Most others are small
 // collections, as RDB strings that hold them in one of the forms of listpack.h and redis_packs.h.
+//
+// A field is the byte 250 and two RDB strings, its name and its value. Redis ignores what follows a
+// value. Most payloads have none; KeyDB has its own, and these are written:
+//     holdfast-fence     the highest token that has written the key, in decimal
+//     holdfast-requests  what a stream remembers for XADD … IDMP (stream_dump.h)
 //
 // An RDB string is a length and the bytes, or one of the special forms:
 //     00xxxxxx                 length, 6 bits        11000000 i8       an integer in decimal
@@ -44,17 +49,22 @@ inline constexpr uint16_t kDumpVersion = 10;
 // the last byte of 512 MB.
 inline constexpr uint64_t kMaxDumpValue = (uint64_t{512} << 20) + 8;
 
-// The payload of an object's value: expiry, revision and fence stay behind. `step` is called for
-// each element or so, and may take its time.
-std::string EncodeDump(const Object& object, absl::FunctionRef<void()> step = [] {});
+inline constexpr std::string_view kFenceField = "holdfast-fence";
+inline constexpr std::string_view kRequestsField = "holdfast-requests";
 
-// The same without version and checksum, as snapshot files have it behind the type's byte.
+// The payload of an object's value: expiry and revision stay behind. `step` is called for each
+// element or so, and may take its time. 0.5.0 can't read one with fields.
+std::string EncodeDump(
+    const Object& object, absl::FunctionRef<void()> step = [] {}, bool with_fields = true);
+
+// The same without fields, version and checksum, as snapshot files have it behind the type's byte.
 std::string EncodeDumpBody(const Object& object, absl::FunctionRef<void()> step = [] {});
 
 struct DumpedValue {
   ObjectType type = ObjectType::kString;
   std::string value;        // as in the meta record; for a collection its head
   ElementChanges elements;  // for a collection
+  uint64_t fence = 0;       // 0: none, as always for a collection
   // Set before it is read. Elements that take more are refused; `step` is called for each, and may
   // take its time.
   uint64_t most_bytes = UINT64_MAX;

@@ -168,11 +168,9 @@ bool ReadElements(uint8_t type, ByteReader* in, DumpedElements* elements) {
   }
 }
 
-// The rest of `in`: KeyDB's fields behind a value, each 250 and two strings. They say when the
-// value was changed last, and by pairs which element expires when. `elements` is null for a value
-// without.
-bool ReadKeyDbFields(ByteReader* in, DumpedValue* dumped, DumpedElements* elements) {
-  constexpr uint8_t kAbout = 250;
+// The rest of `in`: the fields behind a value (dump.h). KeyDB's say when the value was changed
+// last, and by pairs which element expires when. `elements` is null for a value without.
+bool ReadDumpFields(ByteReader* in, DumpedValue* dumped, DumpedElements* elements) {
   std::optional<std::string> element;  // its time is next
   while (!in->empty()) {
     uint8_t about;
@@ -189,6 +187,11 @@ bool ReadKeyDbFields(ByteReader* in, DumpedValue* dumped, DumpedElements* elemen
       element.reset();
     } else if (name == "keydb-subexpire-key" && elements != nullptr) {
       element = std::move(value);
+    } else if (name == kFenceField && elements == nullptr && !HasElements(dumped->type)) {
+      if (!ParseUint64(value, &dumped->fence) || dumped->fence > INT64_MAX) return false;
+    } else if (name == kRequestsField && elements == nullptr &&
+               dumped->type == ObjectType::kStream) {
+      if (!ReadStreamRequests(value, dumped)) return false;
     } else if (name != "mvcc-tstamp") {
       return false;
     }
@@ -203,7 +206,7 @@ bool ReadOfType(uint8_t type, uint16_t version, ByteReader* in, DumpedValue* dum
   if (made == ObjectType::kStream) return ReadStream(in, static_cast<DumpType>(type), dumped);
   if (made == ObjectType::kString) return ReadSingle(type, in, dumped);
   DumpedElements elements(made, dumped);
-  return ReadElements(type, in, &elements) && ReadKeyDbFields(in, dumped, &elements) &&
+  return ReadElements(type, in, &elements) && ReadDumpFields(in, dumped, &elements) &&
          elements.Finish();
 }
 
@@ -225,13 +228,14 @@ Status ReadValue(uint8_t type, uint16_t version, std::string_view bytes, DumpedV
   ByteReader in(bytes);
   dumped->value.clear();
   dumped->elements = {};
+  dumped->fence = 0;
   if (type == kDumpModule) {
     const Status read = ReadModuleValue(&in, dumped);
     if (!read.ok()) return Status::InvalidArgument("Bad data format: " + read.message());
   } else if (!ReadOfType(type, version, &in, dumped)) {
     return Status::InvalidArgument("Bad data format");
   }
-  if (!ReadKeyDbFields(&in, dumped, nullptr)) return Status::InvalidArgument("Bad data format");
+  if (!ReadDumpFields(&in, dumped, nullptr)) return Status::InvalidArgument("Bad data format");
   return Status::Ok();
 }
 

@@ -25,7 +25,8 @@ uint32_t LossesOf(const Meta& meta) {
 
 std::string NamesOfLosses(uint32_t losses) {
   std::string names;
-  for (const char* name : {"locks", "sessions", "sequences", "fences", "ONCE receipts"}) {
+  for (const char* name :
+       {"locks", "sessions", "sequences", "fences", "ONCE receipts", "IDMP state"}) {
     if ((losses & 1) != 0) names.append(names.empty() ? "" : ", ").append(name);
     losses >>= 1;
   }

@@ -23,6 +23,7 @@ enum Loss : uint32_t {
   kLosesSequences = 4,
   kLosesFences = 8,
   kLosesReceipts = 16,
+  kLosesRequests = 32,  // of XADD … IDMP
 };
 uint32_t LossesOf(const Meta& meta);
 // Such as "locks, fences".

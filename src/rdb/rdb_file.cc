@@ -306,6 +306,7 @@ bool RdbReader::TakeAbout(Walk* walk, Part* part) {
   if (name == "repl-stream-db" && !ParseUint64(value, &stream_database_)) stream_database_ = 0;
   if (name == "valkey-ver") writer_ = "Valkey " + value;
   if (name == "slot-info") is_of_cluster_ = true;  // Valkey's
+  if (name == kAboutLosses) losses_ = value;
   if (name == kAboutVersion) writer_ = std::string(kOwnWriter) + value;
   if (name != kAboutIndexes) return true;
   *part = Part::kIndexes;

@@ -34,6 +34,8 @@ namespace holdfast::data {
 inline constexpr std::string_view kAboutIndexes = "holdfast-indexes";
 // The same, in every file of Holdfast's and in no other server's. The second is its version.
 inline constexpr std::string_view kAboutVersion = "holdfast-ver";
+// The same, behind the keys. The second is NamesOfLosses (plain_value.h), if there are any.
+inline constexpr std::string_view kAboutLosses = "holdfast-losses";
 // How RdbReader::writer begins then.
 inline constexpr std::string_view kOwnWriter = "Holdfast ";
 
@@ -58,6 +60,8 @@ class RdbReader {
   uint16_t version() const { return version_; }
   // Which server wrote the file, as far as it says; empty before it has.
   const std::string& writer() const { return writer_; }
+  // What the Holdfast that wrote it couldn't put into it; known at the end.
+  const std::string& losses() const { return losses_; }
   // Whether a node of a Redis Cluster wrote it, as far as it has said. Redis does since 7.4.
   bool is_of_cluster() const { return is_of_cluster_; }
 
@@ -88,6 +92,7 @@ class RdbReader {
   bool of_valkey_ = false;
   bool is_of_cluster_ = false;
   std::string writer_;
+  std::string losses_;
   size_t wanted_ = 0;
   uint64_t sum_ = 0;  // of all that was taken
   bool wrong_sum_ = false;

@@ -9,6 +9,7 @@
 #include "data/objects/element_expiries.h"
 #include "data/objects/list_object.h"
 #include "data/objects/lock_holders.h"
+#include "data/objects/stream_object.h"
 #include "rdb/dump.h"
 #include "rdb/dump_types.h"
 #include "rdb/plain_value.h"
@@ -24,6 +25,17 @@ constexpr std::string_view kMagicWithElementTimes = "REDIS0012";
 
 void AppendNumber(std::string* out, PartNumber number) {
   out->push_back(static_cast<char>(number));
+}
+
+void AppendAbout(std::string* out, std::string_view name, std::string_view value) {
+  AppendNumber(out, kAbout);
+  AppendRdbString(out, name);
+  AppendRdbString(out, value);
+}
+
+bool RemembersRequests(const Collection& stream) {
+  const StreamRequests* requests = static_cast<const StreamObject&>(stream).requests();
+  return requests != nullptr && requests->size() > 0;
 }
 
 }  // namespace
@@ -122,11 +134,7 @@ void RdbWriter::AppendBeginning(std::string* out) const {
     }
     AppendDatabaseMap(&about.emplace_back(kAboutIndexes, "").second, map);
   }
-  for (const auto& [name, value] : about) {
-    AppendNumber(out, kAbout);
-    AppendRdbString(out, name);
-    AppendRdbString(out, value);
-  }
+  for (const auto& [name, value] : about) AppendAbout(out, name, value);
   out->append(options_.libraries);
 }
 
@@ -150,6 +158,7 @@ Result<bool> RdbWriter::Next(size_t bytes, std::string* out) {
     more = FindKey();
   }
   RETURN_IF_ERROR(more.status());
+  if (!more.value() && losses_ != 0) AppendAbout(out, kAboutLosses, NamesOfLosses(losses_));
   if (!more.value()) AppendNumber(out, kEndOfFile);
   sum_ = Crc64(sum_, std::string_view(*out).substr(begin));
   if (!more.value()) AppendFixed64(out, sum_);
@@ -267,6 +276,7 @@ Status RdbWriter::AppendValue(StoredRecord record, std::string_view name, uint32
     return Status::Ok();
   }
   std::unique_ptr<Collection> collection = std::move(record.collection);
+  if (meta.type == ObjectType::kStream && RemembersRequests(*collection)) losses_ |= kLosesRequests;
   if (!element_times_) TakeTimes(meta.type, name, db, collection.get());
   Object* object = Object::CreateCollection(name, meta, std::move(collection));
   const std::string body = EncodeDumpBody(*object);

@@ -175,6 +175,19 @@ class NodeElements {
   uint64_t taken_ = 0;
 };
 
+// Adds an element. False when there are too many.
+bool PutDumpedElement(std::string_view element, std::string_view value, DumpedValue* dumped) {
+  dumped->step();
+  dumped->elements.Put(element, value);
+  return dumped->elements.bytes().size() <= dumped->most_bytes;
+}
+
+// Also false when a stream can't have it.
+bool PutCheckedElement(const StreamElement& element, std::string_view value, DumpedValue* dumped) {
+  const std::string bytes = EncodeStreamElement(element);
+  return CheckStreamElement(bytes, value).ok() && PutDumpedElement(bytes, value, dumped);
+}
+
 class StreamReader {
  public:
   StreamReader(ByteReader* in, DumpType type, DumpedValue* dumped)
@@ -205,11 +218,8 @@ class StreamReader {
     bool has_consumer = false;
   };
 
-  // Adds an element. False when there are too many.
   [[nodiscard]] bool Put(std::string_view element, std::string_view value) {
-    dumped_->step();
-    dumped_->elements.Put(element, value);
-    return dumped_->elements.bytes().size() <= dumped_->most_bytes;
+    return PutDumpedElement(element, value, dumped_);
   }
   bool ReadNode();
   // `names`: of the fields that most entries of the node have, `name_count` of them.
@@ -414,10 +424,6 @@ bool StreamReader::ReadUnowned(std::string_view group, std::map<StreamId, ReadPe
 }
 
 bool StreamReader::ReadRequests() {
-  const auto put = [this](const StreamElement& element, const std::string& value) {
-    const std::string bytes = EncodeStreamElement(element);
-    return CheckStreamElement(bytes, value).ok() && Put(bytes, value);
-  };
   const StreamSettings untouched;
   StreamSettings settings;
   uint64_t producers;
@@ -436,11 +442,14 @@ bool StreamReader::ReadRequests() {
       StreamId id;
       if (!ReadRdbString(in_, &name) || !ReadId(in_, &id)) return false;
       const std::string request = StreamRequestName(producer, name);
-      if (!put({.kind = StreamKind::kRequest, .request = request}, RawId(id))) return false;
+      if (!PutCheckedElement({.kind = StreamKind::kRequest, .request = request}, RawId(id),
+                             dumped_))
+        return false;
     }
   }
   if (!ReadRdbNumber(in_, &settings.added) || !ReadRdbNumber(in_, &settings.repeated)) return false;
-  return !is_used || put({.kind = StreamKind::kSettings}, EncodeStreamSettings(settings));
+  return !is_used || PutCheckedElement({.kind = StreamKind::kSettings},
+                                       EncodeStreamSettings(settings), dumped_);
 }
 
 }  // namespace
@@ -465,6 +474,31 @@ void AppendStream(const StreamObject& stream, absl::FunctionRef<void()> step, st
 
 bool ReadStream(ByteReader* in, DumpType type, DumpedValue* dumped) {
   return StreamReader(in, type, dumped).Read();
+}
+
+std::string DumpStreamRequests(const StreamRequests& requests, absl::FunctionRef<void()> step) {
+  std::string out;
+  AppendRdbString(&out, EncodeStreamSettings(requests.settings));
+  requests.ForEach([&](std::string_view name, StreamId id) {
+    step();
+    out.append(name);
+    id.AppendTo(&out);
+  });
+  return out;
+}
+
+bool ReadStreamRequests(std::string_view field, DumpedValue* dumped) {
+  constexpr size_t kEach = kStreamRequestBytes + StreamId::kBytes;
+  ByteReader in(field);
+  std::string settings;
+  if (!ReadRdbString(&in, &settings) || in.rest().size() % kEach != 0) return false;
+  for (std::string_view rest = in.rest(); !rest.empty(); rest.remove_prefix(kEach)) {
+    const StreamElement request{.kind = StreamKind::kRequest,
+                                .request = rest.substr(0, kStreamRequestBytes)};
+    if (!PutCheckedElement(request, rest.substr(kStreamRequestBytes, StreamId::kBytes), dumped))
+      return false;
+  }
+  return PutCheckedElement({.kind = StreamKind::kSettings}, settings, dumped);
 }
 
 }  // namespace holdfast::data

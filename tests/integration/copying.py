@@ -12,7 +12,7 @@ from encrypted import TlsServer, certificates
 from harness import BINARY, PATIENCE, Server, clean_environment, equal, long, main, pause, ports, scaled, temp_dir, test, wait_for
 from nodes import cluster
 from placed import placed, stay, without
-from redis_servers import Redis, content, fill, import_data
+from redis_servers import Redis, content, dump_payload, fill, import_data
 from search_model import indexed, info
 from slots import key_of
 
@@ -548,6 +548,31 @@ def indexes_are_made_at_the_target():
     c.pipeline([("FT.ALIASADD", "b", "j"), "FT.ALTER h SCHEMA ADD rest TAG".split()])
     assert (done := copy(source, target, "--replace"))[0] == 2 and "left out 1: indexes: the target has another" in done[1], done
     equal(info(there, "j")["aliases"], [b"a", b"b"])
+
+
+@test
+def fences_and_requests_of_streams_are_copied():
+    source, target = Server(), Server()
+    with source.client() as there, target.client() as here:
+        there("SET", "state", "v", "FENCE", 5)
+        there("SET", "anew", "v", "FENCE", 5)
+        payment = ("XADD", "payments", "IDMP", "shop", "order-1", "*", "sum", 7)
+        entry = there(*payment)
+        tool = Copying(url_of(source), target)
+        tool.wait_for("press Enter")
+        there("SET", "state", "v", "FENCE", 9)
+        there.pipeline([("MULTI",), ("DEL", "anew"), ("SET", "anew", "v"), ("EXEC",)])
+        code, text = tool.end()
+        equal((code, here(*payment), here("XLEN", "payments")), (0, entry, 1), text)
+        assert here.error("SET", "state", "old", "FENCE", 8).startswith("FENCED")
+        with Redis().client() as redis:
+            for key in ("state", "payments"):
+                equal(redis("RESTORE", key, 0, there("DUMP", key)), "OK")
+        here("FLUSHDB", "MEMORY")
+        assert "in memory only" in here.error("RESTORE", "state", 0, there("DUMP", "state"))
+        for value, name, field in ((b"\0\1v", b"fence", b"-1"), (b"\2\1\1m", b"fence", b"1"), (b"\0\1v", b"requests", b"\4\1\1\0\0")):
+            payload = value + b"\xfa%choldfast-%b%c%b" % (9 + len(name), name, len(field), field)
+            equal(there.error("RESTORE", "wrong", 0, dump_payload(payload, 10)), "ERR Bad data format")
 
 
 if __name__ == "__main__":

@@ -256,5 +256,15 @@ def no_name_of_the_file_keeps_the_node_from_starting():
         server.restart()
 
 
+@test
+def an_import_names_what_the_file_lacks():
+    server = Server()
+    with server.client() as c:
+        c.pipeline(["LOCK l me 600000".split(), "SEQNEXT s".split(), "SET f v FENCE 3".split(), "XADD x IDMP p r * f v".split()])
+        equal(c("SAVE"), "OK")
+    code, text = import_data(server.directory / "dump.rdb", "--dir", temp_dir() / "data")
+    assert code == 2 and "locks, sequences, fences, IDMP state" in text, text
+
+
 if __name__ == "__main__":
     main()

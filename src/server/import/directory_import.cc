@@ -112,6 +112,11 @@ Result<Survey> SurveyFile(const std::string& path, ImportReport* report) {
     if (key.database() < data::kLogicalDatabases) survey.databases |= uint32_t{1} << key.database();
   }
   survey.writer = source.writer();
+  if (!source.losses().empty()) {
+    report->LeftOut("what a backup has, but no snapshot file: " + source.losses() +
+                        ". Their keys are plain strings and streams now",
+                    {});
+  }
   if (is_of_cluster) {
     report->LeftOut(
         "the other shards of a Redis Cluster: import the file of each primary with --to, or use "

@@ -168,6 +168,7 @@ Result<std::optional<ImportSource::Part>> ImportSource::NextOfSnapshot() {
       break;
   }
   if (writer_.empty()) writer_ = reader_->writer();
+  if (losses_.empty()) losses_ = reader_->losses();
   in_snapshot_ = false;
   RETURN_IF_ERROR(SkipEndMark());
   return std::optional<Part>();

@@ -41,6 +41,8 @@ class ImportSource {
 
   // Which server wrote it, as far as that is said; empty before that has been read.
   const std::string& writer() const { return writer_; }
+  // See RdbReader.
+  const std::string& losses() const { return losses_; }
   // Bytes behind the last whole command, which a crash of the server has left.
   uint64_t cut_bytes() const { return cut_bytes_; }
   // Of all files together, as they are on disk.
@@ -79,6 +81,7 @@ class ImportSource {
   std::unique_ptr<resp::RequestParser> parser_ = std::make_unique<resp::RequestParser>();
   std::string_view command_;
   std::string writer_;
+  std::string losses_;
   uint64_t cut_bytes_ = 0;
   // What the file holds from offset_ on; the first at_ bytes are taken.
   std::string buffer_;

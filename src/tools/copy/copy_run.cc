@@ -12,6 +12,8 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/numbers.h"
+#include "base/protocol.h"
 #include "config/redact.h"
 #include "data/store/record.h"
 #include "server/server_info.h"
@@ -59,6 +61,13 @@ bool AreOne(const Info& source, const Info& target) {
     return id.find_first_not_of('0') != std::string::npos && id == At(target, field);
   };
   return have_same("run_id") || have_same("cluster_id");
+}
+
+// Of a Holdfast. Releases without a cluster's version are older, too.
+bool DumpsWholeKeys(const Info& holdfast) {
+  uint64_t version;
+  return ParseUint64(At(holdfast, "cluster_version"), &version) &&
+         version >= kProtocolWithWholeCopies;
 }
 
 std::string Keys(uint64_t count) { return std::to_string(count) + (count == 1 ? " key" : " keys"); }
@@ -136,6 +145,12 @@ Result<bool> CopyRun::CopyAll() {
   const size_t primaries = source_.primaries().size();
   Say(name + ": " + ProgramOf(there) + " with " + Keys(keys) +
       (primaries > 1 ? " at " + std::to_string(primaries) + " primaries" : ""));
+  if (source_.is_holdfast() && !DumpsWholeKeys(there)) {
+    report_.LeftOut(
+        "fences and the state of XADD … IDMP, if there are any: upgrade all nodes of the source "
+        "first",
+        {});
+  }
   // A node of a Holdfast cluster doesn't count a SWAPDB that came through another one.
   const bool may_tell =
       !source_.is_holdfast() || At(there, "cluster_id").find_first_not_of('0') == std::string::npos;

@@ -174,6 +174,12 @@ void KeyCopier::Write(const std::string& key, const Reading& source,
     return;
   } else {
     foreign_.erase(place);
+    // RESTORE never lowers a fence, but the source's key may have been deleted and made anew.
+    if (target.has_value() && target->payload.has_value() &&
+        target->payload->contains(data::kFenceField)) {
+      target_.Send({"UNLINK", key});
+      writing_.push_back(place);
+    }
     WriteValue(key, source);
   }
   if (target.has_value() && changed_.insert(place).second && source.payload.has_value() &&

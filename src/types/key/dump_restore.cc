@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "config/config.h"
 #include "data/objects/value_type.h"
 #include "partition/context.h"
+#include "partition/partition.h"
 #include "rdb/dump.h"
 #include "types/element_times.h"
 #include "types/key/object.h"
@@ -87,7 +89,7 @@ bool ReadPayload(ExecContext& ctx, data::DumpedValue* dumped) {
              (!data::DecodeSequence(dumped->value, &sequence) || sequence.increment <= 0)) {
     ctx.Error("ERR Bad data format");
   } else {
-    return true;
+    return dumped->fence == 0 || ctx.IsOnDisk(ctx.db());
   }
   return false;
 }
@@ -104,7 +106,8 @@ void Dump(ExecContext& ctx) {
                                           : key.object->value_size() / kBytesAsElement)) {
     return;
   }
-  ctx.reply.Bulk(data::EncodeDump(*key.object, [&ctx] { ctx.GiveWay(); }));
+  const bool with_fields = ctx.partition().host()->AllRead(kProtocolWithWholeCopies);
+  ctx.reply.Bulk(data::EncodeDump(*key.object, [&ctx] { ctx.GiveWay(); }, with_fields));
 }
 
 void Restore(ExecContext& ctx) {
@@ -139,7 +142,8 @@ void Restore(ExecContext& ctx) {
     elements->Store(&key, dumped.value);
     if (at_ms != 0) ctx.SetExpiry(&key, at_ms);
   } else {
-    ctx.Put(&key, dumped.type, dumped.value, at_ms == 0 ? Expiry::Clear() : Expiry::At(at_ms));
+    ctx.Put(&key, dumped.type, dumped.value, at_ms == 0 ? Expiry::Clear() : Expiry::At(at_ms),
+            /*raw=*/false, dumped.fence);
   }
   if (before.has_value()) ctx.Notify(key, engine::kNewKeyEvents, "new");
   ctx.Notify(key, engine::kGenericEvents, "restore");
