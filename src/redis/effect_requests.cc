@@ -465,8 +465,10 @@ void EffectRequests::PutStreamElement(const Effect& effect, const ElementChange&
            "FORCE", "JUSTID"});
       return;
     }
-    case data::StreamKind::kSettings:
     case data::StreamKind::kRequest:
+      losses_ |= data::kLosesRequests;
+      return;
+    case data::StreamKind::kSettings:
       return;  // most of them can't take these
   }
 }

@@ -53,14 +53,14 @@ bool HasReceipts(engine::Core& core) {
   });
 }
 
-// Why a Holdfast must not take over; empty if it may.
+// Why the replica must not take over; empty if it may.
 std::string WhatWouldBreak(uint32_t losses, const std::vector<CoreLook>& cores) {
   if (std::ranges::any_of(cores, &CoreLook::has_receipts)) losses |= data::kLosesReceipts;
   if (losses == 0) return {};
-  return "the replica is a Holdfast that gets only plain keys, so the switch would break what is "
-         "in use here: " +
+  return "the replica gets only plain keys, so the switch would break what is in use here: " +
          data::NamesOfLosses(losses) +
-         ". Move with holdfast --backup and --restore, or add PLAIN to FAILOVER to give these up";
+         ". Add PLAIN to FAILOVER to give these up, or move to a Holdfast with holdfast --backup "
+         "and --restore";
 }
 
 // A Redis acknowledges commands that it doesn't know, and skips their transactions.
@@ -93,8 +93,7 @@ void GiveBack::Ask(std::vector<std::string> words,
 }
 
 void GiveBack::Begin(std::string host, uint16_t port, int64_t timeout_ms, bool plain, Done done) {
-  const Result<ReplicaFeeds::Replica> named = feeds_->Find(host, port);
-  if (plain || timer_.active() || !named.ok() || !named.value().is_holdfast) {
+  if (plain || timer_.active() || !feeds_->Find(host, port).ok()) {
     return StopWrites(host, port, timeout_ms, plain, std::move(done));
   }
   engine_->Gather<CoreLook>(
@@ -117,6 +116,7 @@ void GiveBack::StopWrites(const std::string& host, uint16_t port, int64_t timeou
   host_ = replica.value().host;
   port_ = replica.value().port;
   plain_ = plain;
+  has_libraries_ = false;
   const int64_t now_ms = core_->clock().MonotonicMs();
   timeout_ms = std::min<int64_t>(timeout_ms, INT64_MAX / 2);  // it is added to clocks
   ends_ms_ = timeout_ms == 0 ? 0 : now_ms + timeout_ms;
@@ -172,8 +172,8 @@ void GiveBack::TryLogin(uint64_t patience_ms) {
   may_take_over_ = false;
   query_ = QueryAsReplica(
       core_, *tls_, host_, port_,
-      {std::vector<std::string>{"INFO", "replication"}, std::vector<std::string>{"INFO", "modules"},
-       std::vector<std::string>{"INFO", "server"}},
+      {std::vector<std::string>{"INFO", "replication"},
+       std::vector<std::string>{"INFO", "modules"}},
       [this, link = link_](const Result<std::vector<resp::Reply>>& replies) {
         // Not here, since it is what calls.
         core_->RunAfter(0, [this, link] {
@@ -186,7 +186,6 @@ void GiveBack::TryLogin(uint64_t patience_ms) {
           return CallOff("the replica answers: " + info.string + " See masteruser and masterauth");
         }
         modules_ = replies.value()[1].string;
-        is_holdfast_ = replies.value()[2].string.find("\nholdfast_version:") != std::string::npos;
         may_take_over_ = info.string.find("master_failover_state:") != std::string::npos;
         if (!may_take_over_) CallOff("the replica is older than Redis 6.2, and can't take over");
       },
@@ -214,13 +213,16 @@ void GiveBack::Look() {
         looking_ = false;
         if (!timer_.active() || !may_take_over_) return;
         if (!std::ranges::all_of(cores, &CoreLook::is_quiet)) return;
+        if (!has_libraries_) {
+          return feeds_->PassLibraries([this, link] { has_libraries_ |= link == link_; });
+        }
         const Result<ReplicaFeeds::Replica> replica = feeds_->Find(host_, port_);
         if (!replica.ok() || !feeds_->HasAll(replica.value().history)) return;
         if (const engine::Module* const missing = MissingModule(replica.value(), modules_)) {
           return CallOff("the replica lacks the module " + std::string(missing->name) +
                          ", and has skipped writes. Use a Redis that has it");
         }
-        if (!plain_ && (is_holdfast_ || replica.value().is_holdfast)) {
+        if (!plain_) {
           const std::string why = WhatWouldBreak(replica.value().losses, cores);
           if (!why.empty()) return CallOff(why);
         }

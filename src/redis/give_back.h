@@ -11,9 +11,9 @@
 // doesn't keep up in time, or when this node is lost: nothing is heard of it then, and the follower
 // ends it.
 //
-// Another Holdfast gets only what a Redis gets (rdb/plain_value.h), but would answer LOCK, FENCE
-// and ONCE as if it had everything. So it doesn't take over if these are in use. That is checked
-// before the first step, and again before the last one.
+// The replica gets only plain keys (rdb/plain_value.h), also if it is another Holdfast. So it
+// doesn't take over if locks, fences, ONCE or the like are in use. That is checked before the first
+// step, and again before the last one.
 //
 // Loop thread of core 0, on the node that the Redis follows.
 #pragma once
@@ -46,7 +46,7 @@ class GiveBack {
   GiveBack(engine::Engine* engine, ReplicaFeeds* feeds, const net::TlsSlot* tls);
 
   // No host: the only replica. `timeout_ms` 0: it has all the time that it needs.
-  // `plain`: a Holdfast may take over whatever it lacks.
+  // `plain`: the replica may take over whatever it lacks.
   void Begin(std::string host, uint16_t port, int64_t timeout_ms, bool plain, Done done);
   // Calls it off, if that is possible.
   void Abort(Done done);
@@ -80,7 +80,7 @@ class GiveBack {
   uint64_t link_ = 0;
   std::unique_ptr<ServerClient> query_;
   bool plain_ = false;
-  bool is_holdfast_ = false;    // by its INFO: earlier releases don't say so in REPLCONF
+  bool has_libraries_ = false;  // the stream has them as they were when writes had stopped
   bool may_take_over_ = false;  // the Redis has answered as it should
   std::string modules_;         // its answer to INFO modules
 };

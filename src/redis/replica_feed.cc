@@ -11,6 +11,7 @@
 #include "data/source_record.h"
 #include "net/address.h"
 #include "partition/partition.h"
+#include "rdb/dump.h"
 #include "redis/give_back.h"
 #include "redis/snapshot_file.h"
 #include "resp/request_writer.h"
@@ -235,6 +236,7 @@ std::string ReplicaFeeds::Resume(engine::Client* client, std::string_view histor
 }
 
 void ReplicaFeeds::Prepare(const FeedPtr& feed) {
+  feed->libraries_revision = engine_->counters().functions_revision.load();
   SeeSnapshot(self_.get(), [this, feed](Result<SnapshotParts> parts) {
     if (feed->over || stopped_) return;
     if (!parts.ok()) return Drop(feed, parts.status().message());
@@ -244,6 +246,7 @@ void ReplicaFeeds::Prepare(const FeedPtr& feed) {
 
 void ReplicaFeeds::Open(const FeedPtr& feed, SnapshotParts parts) {
   feed->source = std::make_shared<Source>();
+  feed->libraries = parts.options.libraries;
   parts.options.about.insert(
       parts.options.about.end(),
       {{"repl-stream-db", "0"}, {"repl-id", feed->history}, {"repl-offset", "0"}});
@@ -433,8 +436,7 @@ Result<ReplicaFeeds::Replica> ReplicaFeeds::Find(std::string_view host, uint16_t
                     feed->history,
                     feed->held,
                     feed->source->requests->module_types(),
-                    feed->snapshot_losses | feed->source->requests->losses(),
-                    IsHoldfast(client->id)};
+                    feed->snapshot_losses | feed->source->requests->losses()};
   }
   if (found.has_value()) return *found;
   if (host.empty()) return Status::NotFound("FAILOVER requires connected replicas.");
@@ -449,6 +451,30 @@ bool ReplicaFeeds::HasAll(std::string_view history) {
   if (found == feeds_.end()) return false;
   Feed* const feed = found->get();
   return feed->log.bytes() == 0 && feed->held >= AskToAcknowledge(feed);
+}
+
+void ReplicaFeeds::PassLibraries(absl::AnyInvocable<void()> done) {
+  if (std::exchange(asks_for_libraries_, true)) return;
+  // The snapshots of these have older ones.
+  std::vector<FeedPtr> streams = feeds_;
+  std::erase_if(streams, [](const FeedPtr& feed) { return feed->phase < Phase::kStream; });
+  const uint64_t revision = engine_->counters().functions_revision.load();
+  self_->Call({"FUNCTION", "DUMP"}, [this, streams, revision,
+                                     done = std::move(done)](const resp::Reply& reply) mutable {
+    asks_for_libraries_ = false;
+    std::string_view libraries;
+    if (stopped_ || reply.is_error() || !data::CheckDumpFooter(reply.string, &libraries).ok())
+      return;
+    std::string request;
+    resp::AppendRequest(&request, {"FUNCTION", "RESTORE", reply.string, "FLUSH"});
+    for (const FeedPtr& feed : streams) {
+      feed->libraries_revision = revision;
+      if (feed->over || feed->libraries == libraries) continue;
+      feed->libraries = libraries;
+      Stream(feed.get(), request);
+    }
+    done();
+  });
 }
 
 int64_t ReplicaFeeds::CountHolding(Marks* marks) {
@@ -511,6 +537,11 @@ void ReplicaFeeds::Tick() {
   const int64_t now_ms = core_->clock().MonotonicMs();
   const int64_t ping_ms = core_->config().repl_ping_replica_period * 1000;
   engine_->host().Borrow(*core_, engine_->map().partition_ids());
+  const auto may_lack_libraries = [this](const FeedPtr& feed) {
+    return feed->phase >= Phase::kStream &&
+           feed->libraries_revision < engine_->counters().functions_revision.load();
+  };
+  if (std::ranges::any_of(feeds_, may_lack_libraries)) PassLibraries([] {});
   size_t left = 0;
   for (const FeedPtr& feed : std::vector<FeedPtr>(feeds_)) {
     const engine::Client* client = ClientOf(*feed);

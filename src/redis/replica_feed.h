@@ -5,7 +5,8 @@
 //      └─ entries that are committed from here on wait until then ───────────────┘
 //
 // What a transaction did in several partitions is one transaction in the stream, too
-// (txn/merged_log.h).
+// (txn/merged_log.h). Libraries of functions are in another log. When they have changed, all of
+// them are sent within a second.
 //
 // Any node can do it, also one that follows; it borrows the partitions that it lacks. The stream of
 // a replica whose connection is lost goes on for some minutes. When it comes back to the same node
@@ -80,13 +81,15 @@ class ReplicaFeeds {
     uint64_t held = 0;                        // of the stream, as it has acknowledged
     std::set<data::ObjectType> module_types;  // see EffectRequests
     uint32_t losses = 0;                      // data::Loss, of snapshot and stream
-    bool is_holdfast = false;                 // it has said so
   };
   // No host: the only one. NotFound, with a text for clients.
   Result<Replica> Find(std::string_view host, uint16_t port) const;
   // Whether the replica has acknowledged all that was committed here so far. Asks it, once for
   // each change.
   bool HasAll(std::string_view history);
+  // Puts the libraries that the leader has now into the streams that have others, and calls `done`.
+  // Does neither while an earlier call is at work, or if the leader doesn't answer: ask again.
+  void PassLibraries(absl::AnyInvocable<void()> done);
   // Where the streams were at one moment, by Replica::history.
   using Marks = std::map<std::string, uint64_t>;
   // The number of replicas that have acknowledged their mark. One without a mark gets it now, for
@@ -140,6 +143,8 @@ class ReplicaFeeds {
     std::string mark;  // behind the snapshot; empty: it has a length
     std::shared_ptr<Source> source;
     uint32_t snapshot_losses = 0;
+    std::string libraries;            // that were sent last, as parts of a file
+    uint64_t libraries_revision = 0;  // of the meta group; they have all changes up to it
     txn::MergedLog log;   // what was committed since the snapshot and isn't in the stream
     uint64_t offset = 0;  // bytes of the stream so far
     std::string backlog;  // the last of them
@@ -189,6 +194,7 @@ class ReplicaFeeds {
   std::unique_ptr<GiveBack> give_back_;
   net::Timer timer_;
   bool stopped_ = false;
+  bool asks_for_libraries_ = false;
   std::unique_ptr<storage::IoThread> thread_;  // made for the first replica
 };
 

@@ -268,5 +268,25 @@ def an_entry_with_the_last_of_all_ids_is_trimmed_there_too():
         wait_for("it is gone", lambda: there("XLEN", "s") == 0)
 
 
+@test
+def changes_of_functions_are_passed_on():
+    def load(c: Client, name: str, number: int) -> None:
+        c("FUNCTION", "LOAD", "REPLACE", f"#!lua name={name}\nredis.register_function('{name}', function() return {number} end)")
+
+    nodes = cluster(partitions=2, cores=2)
+    with nodes[0].client() as c, nodes[1].client() as other:
+        load(c, "gone", 1)
+        redis = follower(nodes[0])
+        there = redis.client()
+        other("FUNCTION", "DELETE", "gone")
+        wait_for("it is deleted there", lambda: there("FUNCTION", "LIST") == [])
+        load(other, "price", 100)
+        wait_for("it is loaded there", lambda: there("FUNCTION", "LIST") != [])
+        load(other, "price", 120)
+        equal(c("FAILOVER"), "OK")
+    wait_for("the Redis takes over", lambda: role(redis) == "master")
+    equal(there("FCALL", "price", 0), 120)
+
+
 if __name__ == "__main__":
     main()

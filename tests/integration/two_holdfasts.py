@@ -19,6 +19,7 @@ USES = {
     "sequences": ("SEQNEXT", KEY),
     "fences": ("SET", KEY, "new", "FENCE", 9),
     "ONCE receipts": ("ONCE", "order", "INCR", KEY),
+    "IDMP state": ("XADD", KEY, "IDMP", "shop", "order", "*", "sum", 7),
 }
 WARNING = "only plain keys are copied"
 
@@ -159,12 +160,13 @@ def plain_gives_them_up():
 
 
 @test
-def a_redis_takes_over_whatever_is_in_use():
+def a_redis_needs_plain_too():
     source = Server()
     use_all(source)
     redis = follow(source, Redis())
     assert "replication_warning" not in info(source)
-    switch(source, redis)
+    is_refused(source, redis, ", ".join(USES))
+    switch(source, redis, "PLAIN")
     gets_writes(redis, source)
     assert "replication_warning" not in info(source) and WARNING not in source.log_text()
 
