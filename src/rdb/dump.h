@@ -51,6 +51,9 @@ inline constexpr uint64_t kMaxDumpValue = (uint64_t{512} << 20) + 8;
 
 inline constexpr std::string_view kFenceField = "holdfast-fence";
 inline constexpr std::string_view kRequestsField = "holdfast-requests";
+// KeyDB's pair for an element that expires.
+inline constexpr std::string_view kElementField = "keydb-subexpire-key";
+inline constexpr std::string_view kElementTimeField = "keydb-subexpire-when";
 
 // The payload of an object's value: expiry and revision stay behind. `step` is called for each
 // element or so, and may take its time. 0.5.0 can't read one with fields.

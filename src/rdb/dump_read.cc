@@ -182,10 +182,10 @@ bool ReadDumpFields(ByteReader* in, DumpedValue* dumped, DumpedElements* element
       return false;
     }
     if (element.has_value()) {
-      if (name != "keydb-subexpire-when" || !ParseInt64(value, &at_ms)) return false;
+      if (name != kElementTimeField || !ParseInt64(value, &at_ms)) return false;
       elements->Expire(*element, at_ms);
       element.reset();
-    } else if (name == "keydb-subexpire-key" && elements != nullptr) {
+    } else if (name == kElementField && elements != nullptr) {
       element = std::move(value);
     } else if (name == kFenceField && elements == nullptr && !HasElements(dumped->type)) {
       if (!ParseUint64(value, &dumped->fence) || dumped->fence > INT64_MAX) return false;
@@ -237,6 +237,11 @@ Status ReadValue(uint8_t type, uint16_t version, std::string_view bytes, DumpedV
   }
   if (!ReadDumpFields(&in, dumped, nullptr)) return Status::InvalidArgument("Bad data format");
   return Status::Ok();
+}
+
+bool LosesElementTimes(uint8_t type, std::string_view bytes) {
+  // KeyDB doesn't compress so short a name.
+  return TypeOfDump(type, bytes) == ObjectType::kSortedSet && bytes.contains(kElementField);
 }
 
 ObjectType TypeOfDump(uint8_t type, std::string_view bytes) {

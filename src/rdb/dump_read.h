@@ -18,4 +18,7 @@ Status ReadValue(uint8_t type, uint16_t version, std::string_view bytes, DumpedV
 // What ReadValue makes of a value whose type it knows.
 ObjectType TypeOfDump(uint8_t type, std::string_view bytes);
 
+// Whether it is a sorted set of KeyDB's whose members expire, which they can't here.
+bool LosesElementTimes(uint8_t type, std::string_view bytes);
+
 }  // namespace holdfast::data

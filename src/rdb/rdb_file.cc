@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/numbers.h"
 #include "data/store/record.h"
+#include "rdb/dump.h"
 #include "rdb/dump_types.h"
 #include "rdb/module_dump.h"
 #include "rdb/rdb.h"
@@ -90,6 +91,8 @@ class RdbReader::Walk {
     return true;
   }
   bool SkipValue(uint8_t type, uint16_t version);
+  // KeyDB's fields behind a value, which belong to it as they do in a payload.
+  bool SkipElementTimes();
   // What a module has written, which says itself where it ends.
   bool SkipModule();
 
@@ -122,6 +125,20 @@ bool RdbReader::Walk::SkipPacks(uint64_t count) {
     if (!Numbers(1) || !SkipString()) return false;
   }
   return true;
+}
+
+bool RdbReader::Walk::SkipElementTimes() {
+  while (true) {
+    const size_t begin = at_;
+    uint8_t number;
+    std::string name;
+    if (!Byte(&number) || (number == kAbout && !String(&name))) return false;
+    if (name != kElementField && name != kElementTimeField) {
+      at_ = begin;
+      return true;
+    }
+    if (!SkipString()) return false;
+  }
 }
 
 bool RdbReader::Walk::SkipModule() {
@@ -290,7 +307,7 @@ bool RdbReader::TakeKey(uint8_t type, Walk* walk) {
   std::string key;
   if (!walk->String(&key)) return false;
   const size_t begin = walk->at();
-  if (!walk->SkipValue(type, version_)) return false;
+  if (!walk->SkipValue(type, version_) || !walk->SkipElementTimes()) return false;
   key_ = std::move(key);
   type_ = type;
   value_ = walk->From(begin);

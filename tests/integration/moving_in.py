@@ -468,5 +468,28 @@ def nothing_is_imported_while_the_redis_still_runs():
     assert not (redis.directory / "identity").exists()
 
 
+@test
+def elements_of_keydb_keep_their_times():
+    def text(value: bytes) -> bytes:
+        return b"\x80" + len(value).to_bytes(4, "big") + value
+
+    later = 4_000_000_000_000
+    expiry = b"\xfa%b\1a\xfa%b%b" % (text(b"keydb-subexpire-key"), text(b"keydb-subexpire-when"), text(b"%d" % later))
+    changed = b"\xfa%b\0011" % text(b"mvcc-tstamp")
+    # A large one is imported in portions.
+    large = b"\4\5large\4\1a\1x" + b"".join(text(name) + text(bytes(700_000)) for name in (b"b", b"c", b"d"))
+    keys = [b"\2\3set\2\1a\1b", b"\4\4hash\2\1a\1x\1b\1y", large, b"\3\6sorted\1\1a\0011"]
+    file, directory, running = temp_dir() / "dump.rdb", temp_dir() / "data", Server()
+    file.write_bytes(b"REDIS0009" + b"".join(changed + key + expiry for key in keys) + b"\xff" + bytes(8))
+    for target in (("--dir", directory), ("--to", f"127.0.0.1:{running.port}")):
+        code, said = import_data(file, *target)
+        assert code == 2 and "left out 1: expiry times of members in KeyDB's sorted sets" in said, said
+    for server in (Server(directory), running):
+        with server.client() as c:
+            equal(c("SPEXPIRETIME", "set", "MEMBERS", 2, "a", "b"), [later, -1])
+            equal([c("HPEXPIRETIME", key, "FIELDS", 2, "a", "b") for key in ("hash", "large")], [[later, -1]] * 2)
+            equal(c("ZCARD", "sorted"), 1)
+
+
 if __name__ == "__main__":
     main()

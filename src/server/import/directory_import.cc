@@ -108,6 +108,8 @@ Result<Survey> SurveyFile(const std::string& path, ImportReport* report) {
     if (part != FilePart::kKey) continue;
     ++survey.keys;
     const data::RdbReader& key = source.part();
+    if (data::LosesElementTimes(key.type(), key.value()))
+      report->LeftOut(kLostElementTimes, key.key());
     is_of_cluster |= key.is_of_cluster();
     if (key.database() < data::kLogicalDatabases) survey.databases |= uint32_t{1} << key.database();
   }

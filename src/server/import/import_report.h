@@ -45,6 +45,9 @@ class ImportReport {
                             ImportReport* report);
 // Notes the indexes of the databases that a target with so many lacks.
 void NoteIndexesLeftOut(const data::DatabaseMap& map, uint32_t databases, ImportReport* report);
+// For a report: see data::LosesElementTimes.
+inline constexpr const char* kLostElementTimes =
+    "expiry times of members in KeyDB's sorted sets, which stay for good here";
 // For a report: the databases that a target with so many lacks.
 std::string MissingDatabases(uint32_t databases);
 

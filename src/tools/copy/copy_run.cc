@@ -621,6 +621,8 @@ ImportReport CopyRun::Report() const {
   ImportReport report = report_;
   if (copier_ == nullptr) return report;
   for (const auto& [place, why] : copier_->left_out()) report.LeftOut(why, place.second);
+  for (const KeyPlace& place : copier_->without_times())
+    report.LeftOut(kLostElementTimes, place.second);
   for (const uint64_t database : too_high_) {
     report.LeftOut(MissingDatabases(databases_), std::to_string(database));
   }

@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "base/clock.h"
+#include "rdb/dump_read.h"
 #include "rdb/dump_types.h"
 #include "rdb/value_digest.h"
 
@@ -158,6 +159,11 @@ void KeyCopier::Write(const std::string& key, const Reading& source,
   if (!left_out_.empty()) left_out_.erase(place);
   const bool is_stream = source.payload.has_value() && IsStream(*source.payload);
   if (is_stream) streams_.insert(place);
+  if (!without_times_.empty()) without_times_.erase(place);
+  if (source.payload.has_value() &&
+      data::LosesElementTimes(static_cast<uint8_t>((*source.payload)[0]), *source.payload)) {
+    without_times_.insert(place);
+  }
   const bool is_foreign = !foreign_.empty() && foreign_.contains(place);
   if (!source.payload.has_value()) {
     if (!source.error.empty()) left_out_[place] = source.error;

@@ -59,6 +59,8 @@ class KeyCopier {
   absl::flat_hash_set<KeyPlace>& foreign() { return foreign_; }
   // Keys of the source that weren't taken, with the reason.
   absl::flat_hash_map<KeyPlace, std::string>& left_out() { return left_out_; }
+  // Keys that were taken without the times of their elements.
+  const absl::flat_hash_set<KeyPlace>& without_times() const { return without_times_; }
   uint64_t written() const { return written_; }
 
  private:
@@ -101,6 +103,7 @@ class KeyCopier {
   absl::flat_hash_set<KeyPlace> untold_;
   absl::flat_hash_set<KeyPlace> streams_;
   absl::flat_hash_set<KeyPlace> foreign_;
+  absl::flat_hash_set<KeyPlace> without_times_;
   absl::flat_hash_map<KeyPlace, std::string> left_out_;
   uint64_t written_ = 0;
 };
