@@ -45,6 +45,7 @@ Task<> CatchUpWithLeaders(Core& core) {
 Task<Status> WriteSnapshot(Core& core) {
   Engine& engine = core.engine();
   const std::string name = core.config().SnapshotName();
+  if (const Status whole = redis::CheckFileHasAll(engine); !whole.ok()) co_return whole;
   const Status borrowed =
       co_await engine::Await<Status>(core, [&](auto give) { cluster::BorrowAll(&core, give); });
   if (!borrowed.ok()) co_return borrowed;
@@ -141,6 +142,8 @@ void Bgsave(SessionContext& ctx) {
   const bool schedule = ctx.args.size() == 2 && EqualsIgnoreCase(ctx.args[1], "schedule");
   if (ctx.args.size() > 1 && !schedule) return ctx.Error(engine::kSyntaxError);
   Engine* engine = &ctx.core.engine();
+  if (const Status whole = redis::CheckFileHasAll(*engine); !whole.ok())
+    return ctx.Error("ERR " + whole.message());
   if (ServicesOf(*engine).save.saving.exchange(true)) return ctx.Error(kSaveInProgress);
   ctx.core.Post(0,
                 [&first = engine->core(0)] { first.Spawn(RunSave(first, [](const Status&) {})); });

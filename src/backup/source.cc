@@ -37,6 +37,11 @@ Result<bool> Source::Next(std::string* block) {
   if (more.value() && log_ != nullptr) SealBlock(kLogGroup, log_blocks_++, block);
   if (more.value()) return true;
   for (; group_ < readers_.size(); ++group_) RETURN_IF_ERROR(EndGroup());
+  if (log_ == nullptr && manifest_.keys() == 0 && manifest_.groups[0].databases.in_memory != 0) {
+    return Status::InvalidArgument(
+        "the backup would have no key: databases in memory are left out, and the others are empty. "
+        "holdfast --copy copies those in memory");
+  }
   over_ = true;
   block->append(EncodeManifest(manifest_));
   SealBlock(kManifestGroup, 0, block);

@@ -1,5 +1,6 @@
 #include "redis/snapshot_file.h"
 
+#include <bit>
 #include <optional>
 #include <utility>
 
@@ -78,6 +79,15 @@ void SeeSnapshot(engine::InternalClient* self,
                }
                SeeStores(self, std::move(options), std::move(then));
              });
+}
+
+Status CheckFileHasAll(const engine::Engine& engine) {
+  const uint32_t in_memory = engine.DatabasesInMemory();
+  if (in_memory == 0) return Status::Ok();
+  return Status::InvalidArgument(
+      fmt::format("database {} is in memory only, and a snapshot file would lack its keys: "
+                  "holdfast --backup saves the databases on disk, and holdfast --copy copies all",
+                  std::countr_zero(in_memory)));
 }
 
 SnapshotFile::SnapshotFile(engine::Engine* engine)

@@ -37,6 +37,9 @@ struct SnapshotParts {
 void SeeSnapshot(engine::InternalClient* self,
                  absl::AnyInvocable<void(Result<SnapshotParts>)> then);
 
+// Fails while a database is in memory: its keys are in no store, and so would be in no file.
+Status CheckFileHasAll(const engine::Engine& engine);
+
 class SnapshotFile {
  public:
   using Done = absl::AnyInvocable<void(const Status&)>;

@@ -251,6 +251,9 @@ void PrintBackup(std::FILE* to, const char* name, const auto& writer) {
                static_cast<unsigned long long>(writer.manifest().keys()),
                static_cast<unsigned long long>(writer.bytes()),
                UtcTime(writer.manifest().moment_ms).c_str());
+  if (writer.manifest().groups[0].databases.in_memory != 0) {
+    std::fputs("The keys of databases in memory are left out.\n", to);
+  }
 }
 
 Status BackupToPipe(const BackupCall& call, const engine::Config& config) {

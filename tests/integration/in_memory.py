@@ -7,8 +7,8 @@ import signal
 import threading
 import time
 
-from backups import restore, take
-from harness import PATIENCE, Server, equal, main, test, wait_for
+from backups import restore, run, take
+from harness import PATIENCE, Server, equal, main, temp_dir, test, wait_for
 from nodes import cluster, lead_all, leader_of, others, paused
 from redis_servers import Redis
 from resp import Client, Push, ReplyError, encode
@@ -419,6 +419,25 @@ def a_script_that_starts_over_doesnt_go_on_without_its_keys():
         (failed,) = [client for client, reply in replies.items() if reply != 5]
         assert str(replies[failed]).startswith("TRYAGAIN the script had to start over"), replies
         equal(failed(*requests[failed]), 1)
+
+
+@test
+def no_file_or_backup_seems_to_have_keys_in_memory():
+    server = Server(memory_databases=0, backup_dir=temp_dir())
+    with server.client() as c:
+        c("SET", "k", "v")
+        for request in (("SAVE",), ("BGSAVE",), ("SYNC",), ("SHUTDOWN", "SAVE")):
+            assert "database 0 is in memory only" in c.error(*request), request
+        c("REPLCONF", "rdb-only", 1)
+        assert "database 0 is in memory only" in c.error("PSYNC", "?", -1)
+        assert not (server.directory / "dump.rdb").exists()
+        assert "would have no key" in c.error("BACKUP", "TO", "empty")
+    address, directory = f"127.0.0.1:{server.port}", temp_dir() / "backup"
+    code, text = run("--backup", address, directory)
+    assert code == 1 and "would have no key" in text and not directory.exists(), text
+    server.client(db=1)("SET", "durable", "v")
+    code, text = run("--backup", address, directory)
+    assert code == 0 and "databases in memory are left out" in text, text
 
 
 main()

@@ -13,6 +13,7 @@
 #include "dispatch/internal_client.h"
 #include "redis/give_back.h"
 #include "redis/replica_feed.h"
+#include "redis/snapshot_file.h"
 #include "redis/source_changes.h"
 #include "request/errors.h"
 
@@ -186,6 +187,13 @@ bool IsAtFirstCore(SessionContext& ctx) {
   return false;
 }
 
+// False, with an error replied, for a client that only fetches a file, which would lack keys.
+bool MayFetchFile(SessionContext& ctx) {
+  const Status whole = redis::CheckFileHasAll(ctx.core.engine());
+  if (!whole.ok()) ctx.Error("ERR " + whole.message());
+  return whole.ok();
+}
+
 // Answers the PSYNC of a Redis that hands over, which becomes a replica.
 engine::Task<> TakeOverFromSource(std::shared_ptr<Deferred> deferred,
                                   std::vector<std::string> handover) {
@@ -204,6 +212,8 @@ engine::Task<> TakeOverFromSource(std::shared_ptr<Deferred> deferred,
 // PSYNC history offset [FAILOVER]
 void Psync(SessionContext& ctx) {
   if (ctx.client.is_fed() || !IsAtFirstCore(ctx)) return;
+  const bool only_fetches = ctx.client.replica != nullptr && ctx.client.replica->snapshot_only;
+  if (only_fetches && !MayFetchFile(ctx)) return;
   redis::ReplicaFeeds& feeds = *ServicesOf(ctx.core).replica_feeds;
   if (ctx.args.size() < 4 || !EqualsIgnoreCase(ctx.args[3], "FAILOVER")) {
     if (const std::string_view why = feeds.WhyNot(); !why.empty()) return ctx.Error(why);
@@ -226,7 +236,7 @@ void Psync(SessionContext& ctx) {
 
 // As PSYNC, for tools that only want the data: nothing stands in front of the snapshot.
 void Sync(SessionContext& ctx) {
-  if (ctx.client.is_fed() || !IsAtFirstCore(ctx)) return;
+  if (ctx.client.is_fed() || !IsAtFirstCore(ctx) || !MayFetchFile(ctx)) return;
   redis::ReplicaFeeds& feeds = *ServicesOf(ctx.core).replica_feeds;
   if (const std::string_view why = feeds.WhyNot(); !why.empty()) return ctx.Error(why);
   feeds.Start(&ctx.client);
