@@ -114,10 +114,9 @@ void ApplyImport(engine::ExecContext& ctx) {
   const int64_t revision = request.revision() == 1 ? store.first_revision() : request.revision();
   if (revision > store.revision()) Advance(store, revision);
   if (request.after() != 0) {
-    engine::Key mark = ctx.FindForWrite(mark_name);
     if (request.after() != store.revision()) {
-      ctx.Put(&mark, data::ObjectType::kString, ImportMarkOf(store), engine::Expiry::Clear());
-    } else if (mark) {
+      store.PutBeside("imported", ImportMarkOf(store));
+    } else if (engine::Key mark = ctx.FindForWrite(mark_name)) {
       ctx.Delete(&mark);  // by the empty request at the switch
     }
   }

@@ -2,7 +2,7 @@
 //
 // A keyspace is known by its prefix, "{etcd}:". The key "a" is "{etcd}:a" in database 0, and the
 // lease 77 is the session "{etcd}lease:4d". "{etcd}compacted" has the revision of the last Compact.
-// The prefix alone is no key of etcd.
+// The prefix alone is no key of etcd. A flush leaves all keys that begin with "{etcd}".
 #pragma once
 
 #include <etcd/etcd.pb.h>

@@ -52,10 +52,15 @@ int64_t Store::FindCompacted() {
                                                                                          : 0;
 }
 
+void Store::PutBeside(std::string_view name, std::string_view value) {
+  const std::string whole_name = NameBeside(prefix, name);
+  engine::Key key = ctx.FindForWrite(whole_name);
+  ctx.Put(&key, data::ObjectType::kString, value, engine::Expiry::Clear());
+  if (key && !key.object->blessed()) ctx.Bless(&key, true);
+}
+
 void Store::Compact(int64_t revision) {
-  const std::string name = NameBeside(prefix, "compacted");
-  engine::Key key = ctx.FindForWrite(name);
-  ctx.Put(&key, data::ObjectType::kString, std::to_string(revision), engine::Expiry::Clear());
+  PutBeside("compacted", std::to_string(revision));
   ctx.TrimHistory(&partition(), index().history, static_cast<uint64_t>(revision - 1));
 }
 

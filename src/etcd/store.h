@@ -39,6 +39,8 @@ class Store {
   // read.
   int64_t FindCompacted();
   void Compact(int64_t revision);
+  // Writes a string beside the keyspace (NameBeside), which is never evicted.
+  void PutBeside(std::string_view name, std::string_view value);
 
   // Keys that a Redis client gave a time end before the request, by a revision of their own.
   // Those that it names do, or without a request all.

@@ -21,7 +21,8 @@ bool HasId(const data::HistoryTable& table, uint32_t id) {
   return std::ranges::find(table.all, id, &data::History::id) != table.all.end();
 }
 
-// By the options and not by the port, which the leader's node may lack. See etcd::PrefixOf.
+}  // namespace
+
 bool IsKeyspaceOfEtcd(const Config& config, const data::History& history) {
   if (history.db != 0 || !history.is_numbered) return false;
   return history.prefix == "{etcd}:" ||
@@ -29,8 +30,6 @@ bool IsKeyspaceOfEtcd(const Config& config, const data::History& history) {
            return history.prefix == "{" + of_user.second + "}:";
          });
 }
-
-}  // namespace
 
 // ---- Transactions
 

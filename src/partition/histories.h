@@ -25,7 +25,12 @@ namespace holdfast::engine {
 
 class Partition;
 class PartitionHost;
+struct Config;
 struct Key;
+
+// Whether the history has the keys of an etcd. By the options and not by the port, which the
+// leader's node may lack. See etcd::PrefixOf.
+bool IsKeyspaceOfEtcd(const Config& config, const data::History& history);
 
 class Histories {
  public:

@@ -117,6 +117,17 @@ Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, 
       return Status::Unsupported(
           "databases were emptied or exchanged at several leaders, or while its snapshot was made");
     }
+    // A flush begins each history anew, but that of an etcd, whose keys stay in their partition.
+    const auto spares_etcd = [](const Switch& one) {
+      const data::DatabaseMap& old = one.partition->databases;
+      return std::ranges::any_of(one.next.histories.all, [&](const data::History& history) {
+        return one.next.physical[history.db] != old.physical[history.db] &&
+               std::ranges::contains(old.histories.all, history.id, &data::History::id);
+      });
+    };
+    if (std::ranges::any_of(switches, spares_etcd)) {
+      return Status::Unsupported("a database was emptied, except for the keys of an etcd");
+    }
     SwitchDatabases(switches);
     has_switched = true;
   }

@@ -40,7 +40,7 @@ class EffectRequests {
   // Appends the requests for a step; none when it changes no client's data. Corruption when a
   // payload can't be read. Unsupported, and the stream can't go on, when databases are emptied or
   // exchanged in some partitions only: the others did it before the stream began, or do it in steps
-  // of their own (partition/txn/coordinator.h).
+  // of their own (partition/txn/coordinator.h), or keep the keys of an etcd.
   Status Append(const txn::MergedLog::Step& step, int64_t now_ms, std::string* out);
   // Appends the requests for definitions of indexes that the Redis hasn't been told. They are in no
   // transaction, which a Redis without search would skip as a whole.

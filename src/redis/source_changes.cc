@@ -281,11 +281,12 @@ class Change {
     }
     if (!there_) {
       const std::vector<engine::Partition*> all = ctx_.partitions();
+      // First, since FLUSHALL leaves the keys of an etcd until its history is dropped.
+      if (!ctx_.partition().keyspace().map().histories.all.empty())
+        return ctx_.Error(kHasHistories);
       if (std::any_of(all.begin(), all.end(), HasKeys)) return ctx_.Error(kHasKeys);
       if (ctx_.partition().keyspace().map().in_memory != 0)
         return ctx_.Error(kHasDatabasesInMemory);
-      if (!ctx_.partition().keyspace().map().histories.all.empty())
-        return ctx_.Error(kHasHistories);
       record_ = SourceRecord();
       engine::WaitingRequests::UnblockAll(all);
     }

@@ -50,8 +50,6 @@ def redis_clients_have_the_same_keys():
         equal(c("HISTORY", "LIST")[0][:2], [b"{etcd}:", 3_600_000])
         assert "unknown subcommand" in c.error("ETCD", "PUT", "{etcd}:", "")
         assert "lib-name=etcd" in c("CLIENT", "LIST").decode()
-        c("FLUSHALL")
-        assert watch.read()["compact_revision"] > 7
         c("HISTORY", "DROP", "{etcd}:")
         assert etcd.put("a") > 8, "revisions never go back"
 

@@ -40,12 +40,12 @@ def a_watch_begins_at_the_present_revision_however_old_that_is():
 
 
 @test
-def a_watch_begins_at_the_present_revision_after_a_flush_or_restore():
+def a_watch_begins_at_the_present_revision_after_a_drop_or_restore():
     server = etcd_server()
     etcd = etcd_of(server)
     last = etcd.put("a")
     with server.client() as c:
-        c("FLUSHDB")
+        c.pipeline([("HISTORY", "DROP", "{etcd}:"), ("FLUSHDB",)])
     now = revision(etcd("kv/range", key="a"))
     with etcd.watch(key="a", start_revision=last + 1) as watch:
         equal(watch.read()["compact_revision"], now, "it has missed the end of its key")

@@ -236,6 +236,8 @@ bool Participant::RunOnTrial(const TxnLatch& latch, TxnAnswer* answer, data::Wri
       [&] { partition_->Run({command, args, whole.db}, caller, {}, &answer->reply, &outcome); });
   trial_ = nullptr;
   answer->changes = write_set->changes();
+  // That is how a command says that it has to change more than the map.
+  if (answer->reply.starts_with("-TRYAGAIN ")) return false;
   return outcome.failure.empty() && !answer->reply.empty();
 }
 

@@ -98,22 +98,74 @@ bool ParseFlushMode(ExecContext& ctx) {
   return false;
 }
 
-// Empties the databases first..last: their numbers mean new physical databases from now on.
+// The beginnings of all keys that etcds have in the partition, such as "{etcd}" (etcd/keys.h).
+std::vector<std::string> TagsOfEtcds(const ExecContext& ctx, const engine::Partition& partition) {
+  std::vector<std::string> tags;
+  for (const data::History& history : partition.keyspace().map().histories.all) {
+    if (!engine::IsKeyspaceOfEtcd(ctx.config(), history)) continue;
+    if (!partition.slots().Has(KeySlot(history.prefix))) continue;
+    tags.push_back(history.prefix.substr(0, history.prefix.size() - 1));
+  }
+  return tags;
+}
+
+// How many keys of database 0 share their partitions with an etcd.
+uint64_t CountKeysBesideEtcds(const ExecContext& ctx) {
+  uint64_t keys = 0;
+  for (const engine::Partition* const partition : ctx.partitions()) {
+    if (TagsOfEtcds(ctx, *partition).empty()) continue;
+    keys += partition->keyspace().Logical(0)->table.size();
+  }
+  return keys;
+}
+
+// Deletes the partition's keys in database 0, except those that begin with one of the tags.
+void DeleteAllBut(ExecContext& ctx, const std::vector<std::string>& tags) {
+  const Table& table = ctx.partition().keyspace().Logical(0)->table;
+  std::vector<std::string> names;
+  uint64_t cursor = 0;
+  do {
+    ctx.GiveWay(kKeysAtOnce);
+    names.clear();
+    cursor = table.Scan(cursor, kKeysAtOnce, [&](Object* object) {
+      const auto begins = [object](const std::string& tag) {
+        return object->key().starts_with(tag);
+      };
+      if (std::ranges::none_of(tags, begins)) names.emplace_back(object->key());
+    });
+    for (const std::string& name : names) {
+      // A trial can change only the map. After this error, one node gets all partitions.
+      if (ctx.partition().participant().trial() != nullptr) ExecContext::Fail(engine::kTryAgain);
+      Key key = ctx.FindForWriteIn(0, name);
+      if (key) ctx.Delete(&key);
+    }
+  } while (cursor != 0);
+}
+
+// Empties the databases first..last: their numbers mean new physical databases from now on. An etcd
+// stays as it is, so its partition keeps database 0, and deletes the other keys one by one.
 // `in_memory`: see data::DatabaseMap.
 void Flush(ExecContext& ctx, uint32_t first, uint32_t last, uint32_t in_memory) {
   const data::Keyspace& keyspace = ctx.partition().keyspace();
   data::DatabaseMap map = keyspace.map();
   if (!HasNumbersLeft(ctx, map)) return;
+  std::vector<std::string> spared;
+  if (first == 0) {
+    if (ctx.NeedsTime(CountKeysBesideEtcds(ctx))) return;
+    spared = TagsOfEtcds(ctx, ctx.partition());
+  }
+  if (!spared.empty()) DeleteAllBut(ctx, spared);
   map.in_memory = in_memory;
   uint32_t affected = 0;
   for (uint32_t db = first; db <= last; ++db) {
     map.indexes[db].clear();
-    if (keyspace.Logical(db)->table.size() == 0) continue;
+    if (keyspace.Logical(db)->table.size() == 0 || (db == 0 && !spared.empty())) continue;
     map.physical[db] = map.next++;
     affected |= 1u << db;
   }
   for (data::History& history : map.histories.all) {
     if (history.db < first || history.db > last) continue;
+    if (engine::IsKeyspaceOfEtcd(ctx.config(), history)) continue;
     ctx.partition().histories().BeginAnew(&history, map.next++, ctx.now_ms());
   }
   // Also when the databases are empty: clients that cache what they have read are always told.
@@ -439,14 +491,16 @@ constexpr Row kDatabaseRows[] = {
         .Tips("nondeterministic_output"),
     Row("flushdb", Flushdb, -1, kWrite | kAudited, "1.0.0",
         "[ASYNC | SYNC | MEMORY [IFEMPTY] | DISK]",
-        "Empties this database, and can move it between disk and memory", "O(N) for N partitions")
+        "Empties this database, and can move it between disk and memory",
+        "O(N + M) for N partitions, and M keys in that of an etcd")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
         .RunsInEach()
         .Group("server")
         .Acl(kAclKeyspace | kAclDangerous)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
     Row("flushall", Flushall, -1, kWrite | kAudited, "1.0.0", "[ASYNC | SYNC]",
-        "Empties every database, and frees the memory in the background", "O(N) for N partitions")
+        "Empties every database, and frees the memory in the background",
+        "O(N + M) for N partitions, and M keys in that of an etcd")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
         .RunsInEach()
         .Group("server")
