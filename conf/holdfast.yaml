@@ -495,7 +495,8 @@ resident-memory: 0
 # What the replies may take that the node keeps for requests with ONCE. When they do, further ones
 # are refused until some have expired: none is dropped before its time. One takes about 110 bytes
 # and the reply's own, so 64mb are enough for 1000 requests a second that are kept for ten minutes.
-# 0: ONCE is refused. (bytes; CONFIG SET, for the whole cluster)
+# Renewals of leases, and acknowledgements of jobs, still pass. 0: ONCE is refused for all else.
+# (bytes; CONFIG SET, for the whole cluster)
 once-max-memory: 64mb
 
 # With an lfu policy a key's uses are counted up to 255, each with a chance of 1 in (counter - 5)

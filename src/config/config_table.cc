@@ -618,7 +618,8 @@ constexpr Option kOptions[] = {
      .meaning = "What the replies may take that the node keeps for requests with ONCE. When they do, "
                 "further ones are refused until some have expired: none is dropped before its time. "
                 "One takes about 110 bytes and the reply's own, so 64mb are enough for 1000 requests "
-                "a second that are kept for ten minutes. 0: ONCE is refused.",
+                "a second that are kept for ten minutes. Renewals of leases, and acknowledgements of "
+                "jobs, still pass. 0: ONCE is refused for all else.",
      .flags = kRuntime | kShared, .field = &Config::once_max_memory_bytes},
     {.section = kMemory, .name = "lfu-log-factor", .type = OptionType::kInteger,
      .default_value = "10",

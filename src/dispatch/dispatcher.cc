@@ -172,6 +172,15 @@ bool LacksMemoryToQueue(const Client& client) {
   return client.queued_bytes > std::max(config.maxmemory_bytes, kSmallQueueBytes);
 }
 
+// Whether a job's worker may have sent the transaction (request/room_claim.h).
+bool GuardsJob(const Client& client) {
+  for (const QueuedCommand& queued : client.queued) {
+    if (!queued.command->has(kGuard)) break;
+    if (queued.command->has(kGuardsJob)) return true;
+  }
+  return false;
+}
+
 void Queue(Client* client, const Command& command, Args args, const Destination& where) {
   if (command.has(kNoMulti)) {
     Reject(client, &command, "ERR Command not allowed inside a transaction");
@@ -183,8 +192,8 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
     return;
   }
   const Config& config = client->core->config();
-  // With ONCE it may have been done before, which only EXEC finds out.
-  if (command.NeedsRoom(args) && !runs_once && LacksMemoryToQueue(*client)) {
+  // Only EXEC finds out whether it was done before with ONCE, or whether it renews or ends a job.
+  if (command.NeedsRoom(args) && !runs_once && LacksMemoryToQueue(*client) && !GuardsJob(*client)) {
     Reject(client, &command, config.Evicts() ? kQueueAboveMaxmemory : kOutOfMemory);
     return;
   }

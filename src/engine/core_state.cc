@@ -222,6 +222,13 @@ bool CoreState::DiskIsFull() const {
   return log_->free_bytes() < config_.disk_reserve_bytes + all_disk_claims_;
 }
 
+bool CoreState::LacksSpareDisk() const {
+  // Half of the ballast, which counts as free, stays for deletions and a start.
+  constexpr uint64_t kMostKeptBytes = uint64_t{64} << 20;
+  const uint64_t kept_bytes = std::min(config_.disk_reserve_bytes / 4, kMostKeptBytes);
+  return log_->free_bytes() < kept_bytes + all_disk_claims_;
+}
+
 uint64_t CoreState::DiskRoom() const {
   const uint64_t free_bytes = log_->free_bytes();
   return free_bytes - std::min(free_bytes, config_.disk_reserve_bytes + engine_->DiskClaims());

@@ -170,6 +170,7 @@ class CoreState : public PartitionHost {
   uint64_t UsedMemory() const final;
   uint64_t ReceiptBytes() const final;
   bool DiskIsFull() const final;
+  bool LacksSpareDisk() const final;
   bool StoreIsBehind() const final;
   bool MayEvict() const final;
   bool HasVictims(EvictionRank rank) const final;

@@ -12,6 +12,7 @@
 #include "partition/reply/gate_waiters.h"
 #include "partition/txn/local_txn.h"
 #include "partition/txn/workspace.h"
+#include "request/room_claim.h"
 
 namespace holdfast::engine {
 namespace {
@@ -110,6 +111,12 @@ bool Partition::NeedsDisk(std::span<const Request> requests) const {
          });
 }
 
+bool Partition::LacksSpareMemory() {
+  if (workspace_ != nullptr) return workspace_->lacks_memory();
+  return host_->UsedMemory() > WithSpareRoom(host_->config().maxmemory_bytes) &&
+         !eviction_.EnsureMemory();
+}
+
 std::string_view Partition::WhyRefused(uint32_t flags, std::span<const Request> requests) {
   if (!ready()) return kTryAgain;
   if (const std::string_view busy = runs_.WhyBusy(flags); !busy.empty()) return busy;
@@ -137,9 +144,14 @@ std::string_view Partition::WhyRefused(std::span<const Request> requests, const 
     common &= request.command->flags;
   }
   if (common == 0) flags &= ~uint32_t{kAllowBusy};
-  if (caller.waits_already()) flags &= ~uint32_t{kDenyOom};
+  const RoomClaim claim = requests.size() > 1 ? ClaimOf(requests) : RoomClaim::kUsual;
+  if (caller.waits_already() || claim != RoomClaim::kUsual) flags &= ~uint32_t{kDenyOom};
   const std::string_view refusal = WhyRefused(flags, requests);
-  if (!refusal.empty() || !has_latches()) return refusal;
+  if (!refusal.empty()) return refusal;
+  if (claim == RoomClaim::kSpare) {
+    if (host_->LacksSpareDisk() && NeedsDisk(requests)) return kDiskFull;
+    if (LacksSpareMemory()) return kOutOfMemory;
+  }
   return IsLatched(requests, local_txn != nullptr) ? kLatchedTooLong : std::string_view();
 }
 
@@ -458,6 +470,7 @@ ExecResult Partition::ExecuteTransaction(std::span<const Request> requests, cons
   outcome.client = caller.client;
   Caller inside = caller;
   inside.in_transaction |= txn == nullptr;
+  inside.has_spare_room = ClaimOf(requests) == RoomClaim::kSpare;
   inside.now_ms = host_->NowMs();
   const bool is_unmodified = std::ranges::all_of(watched, [&](const WatchedKey& watch) {
     return txn == nullptr ? Unmodified(watch, &outcome) : txn->Unmodified(watch);

@@ -382,6 +382,8 @@ class Partition : public replica::StateMachine {
                               const LocalTxn* local_txn = nullptr);
   // Whether the requests may take room on the disk.
   bool NeedsDisk(std::span<const Request> requests) const;
+  // Whether the spare room beyond maxmemory is used up (request/room_claim.h). May evict keys.
+  bool LacksSpareMemory();
   // The second half of ExecuteTransaction, once its conditions hold in `all` its partitions.
   ExecResult RunTransaction(std::span<Partition* const> all, LongRuns::Task task,
                             const std::vector<WatchedKey>& watched,

@@ -83,6 +83,8 @@ class PartitionHost {
   virtual uint64_t UsedMemory() const = 0;
   // Free disk space is below disk-reserve-bytes (docs/pitfalls.md P43).
   virtual bool DiskIsFull() const = 0;
+  // So is the part of that reserve which the results of jobs may take (request/room_claim.h).
+  virtual bool LacksSpareDisk() const { return DiskIsFull(); }
   // More waits to be written to the stores than should: writes wait as well.
   virtual bool StoreIsBehind() const { return false; }
   // `asking` has nothing left to evict, and memory is above maxmemory: evicts at most `max_keys`

@@ -97,6 +97,7 @@ struct Caller {
   bool retry = false;           // a blocked request that is tried again
   bool has_waited = false;      // for keys, at another leader or in a partition that is sealed
   bool guards_asked = false;    // inside EXEC, which has asked all its guards (kGuard) already
+  bool has_spare_room = false;  // inside EXEC, which was admitted with RoomClaim::kSpare
   bool unconfirmed = false;     // reads need no round, as with `reads: local` or on one node
   uint64_t waits_index = 0;     // WAIT that is run again: the entry whose copies it waited for
   int64_t waited_ms = 0;        // how long a blocking command has waited elsewhere already

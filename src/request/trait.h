@@ -94,14 +94,23 @@ enum class Trait : uint64_t {
   // Sent again after it was done, it answers 0 (MayComeFromFirst).
   kZeroWhenRepeated = uint64_t{1} << 30,
 
+  // ---- Members of sorted sets, which may be leased jobs (request/room_claim.h)
+
+  // A guard that fails unless the set has the member args[2].
+  kGuardsJob = uint64_t{1} << 31,
+  // It gives its last argument a score. With five arguments or fewer, it names no other member.
+  kRescoresJob = uint64_t{1} << 32,
+  // It removes the member args[2].
+  kRemovesJob = uint64_t{1} << 33,
+
   // ---- Debugging and documentation
 
   // Tests can lift its kNoscript (Scripting::allow_debug). Scripts then get only its in_script.
-  kDebugs = uint64_t{1} << 31,
+  kDebugs = uint64_t{1} << 34,
   // Its last argument is a floating-point number, although the name is that of an integer.
-  kEndsWithFloat = uint64_t{1} << 32,
+  kEndsWithFloat = uint64_t{1} << 35,
   // It answers the help text of its container.
-  kShowsHelp = uint64_t{1} << 33,
+  kShowsHelp = uint64_t{1} << 36,
 };
 
 using enum Trait;

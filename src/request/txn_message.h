@@ -59,12 +59,14 @@ struct TxnWhole {
 struct TxnLatch {
   std::vector<TxnKey> keys;
   std::vector<WatchedKey> watched;
-  bool writes = false;      // false: other readers may latch the same slots
-  bool may_wait = false;    // false: a taken slot is answered with kTaken at once
-  bool needs_room = false;  // keys may be evicted to make room
-  bool no_touch = false;    // see Caller
-  std::string once;         // the name of the request's receipt, if this partition keeps it
-  uint64_t digest = 0;      // goes with `once`; see Once
+  bool writes = false;    // false: other readers may latch the same slots
+  bool may_wait = false;  // false: a taken slot is answered with kTaken at once
+  // Keys may be evicted to make room. False: the answer tells of the lack of spare room instead
+  // (request/room_claim.h).
+  bool needs_room = false;
+  bool no_touch = false;  // see Caller
+  std::string once;       // the name of the request's receipt, if this partition keeps it
+  uint64_t digest = 0;    // goes with `once`; see Once
   // The mark (MarkOf) under which a lost leader may have served the request, within the last
   // `waited_ms`.
   std::optional<std::pair<uint64_t, uint64_t>> mark;

@@ -6,6 +6,7 @@
 #include "partition/partition.h"
 #include "partition/txn/workspace.h"
 #include "request/errors.h"
+#include "request/room_claim.h"
 #include "resp/writer.h"
 #include "script/scripting.h"
 #include "script/session_call.h"
@@ -51,7 +52,7 @@ std::string_view ScriptCalls::WhyRefused() {
     }
   }
   // Only once: a script that has begun to write goes on, and no key is evicted under it.
-  if (!read_only_ && (flags_ & kAllowOom) == 0) {
+  if (!read_only_ && (flags_ & kAllowOom) == 0 && !context_.caller.has_spare_room) {
     out_of_memory_ = context_.WhyRefused(engine::kWrite | engine::kDenyOom) == engine::kOutOfMemory;
     if (out_of_memory_ && (flags_ & kNoShebang) == 0) {
       return "OOM allow-oom flag is not set on the script, can not run it when used memory > "
@@ -88,6 +89,13 @@ bool ScriptCalls::IsHere(const Command& command, Args args) {
   return true;
 }
 
+bool ScriptCalls::Renews(const Command& command, Args args) const {
+  if (!command.has(engine::kDenyOom)) return false;
+  if (command.OnlyRenews(args)) return true;
+  return guarded_job_.has_value() && engine::JobOf({&command, args, db_}, engine::kRescoresJob) ==
+                                         engine::JobName(*guarded_job_);
+}
+
 std::string_view ScriptCalls::Judge(const Command& command, Args args) {
   const bool debugs = command.has(engine::kDebugs) && scripting_.allow_debug.load();
   if ((command.has(engine::kNoscript) && !debugs) || command.route == Route::kMeta ||
@@ -105,11 +113,12 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
   }
   if (command.has(engine::kWrite)) {
     std::string_view refusal = context_.WhyRefused(engine::kWrite);
-    // Unlike elsewhere, a renewal by LOCK is refused too: as the first write it would let the rest
-    // pass. A script that has changed something goes on: to take it back would need the store,
-    // which may be waiting for room.
-    const bool has_changed = wrote_ && context_.emitted();
-    if (refusal.empty() && !has_changed && command.has(engine::kDenyOom) &&
+    const bool needs_room =
+        command.has(engine::kDenyOom) && !context_.caller.has_spare_room && !Renews(command, args);
+    // A script that has changed something goes on: to take it back would need the store, which may
+    // be waiting for room.
+    const bool has_changed = has_begun_ && context_.emitted();
+    if (refusal.empty() && !has_changed && needs_room &&
         context_.partition().host()->DiskIsFull()) {
       refusal = engine::kDiskFull;
     }
@@ -117,7 +126,7 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
       refusal_ = "-" + std::string(refusal);
       return refusal_;
     }
-    if (out_of_memory_ && !wrote_ && command.has(engine::kDenyOom)) {
+    if (out_of_memory_ && !has_begun_ && needs_room) {
       return "-OOM command not allowed when used memory > 'maxmemory'.";
     }
   }
@@ -158,9 +167,17 @@ std::string_view ScriptCalls::Call(Args args, int protocol, std::string* reply) 
   // Which keys a script touches is known for certain only now.
   const std::string_view end = runs.AwaitValues({command, args, db_});
   if (!end.empty()) return end;
-  wrote_ |= command->has(engine::kWrite);
-  if (wrote_) runs.NoteScriptWrites();
+  const engine::Request request{command, args, db_};
+  if (command->has(engine::kWrite)) {
+    has_begun_ |= !Renews(*command, args);
+    runs.NoteScriptWrites();
+  }
+  const size_t begin = reply->size();
   context_.RunInside(*command, args, db_, protocol, reply);
+  if (command->has(engine::kGuardsJob) &&
+      !std::string_view(*reply).substr(begin).starts_with('-')) {
+    guarded_job_ = engine::JobOf(request, engine::kGuardsJob);
+  }
   return runs.end_reason();  // the command may have been ended with the script
 }
 

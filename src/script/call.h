@@ -4,8 +4,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "partition/context.h"
@@ -41,6 +43,8 @@ class ScriptCalls final : public ScriptHost {
   const engine::Command* Find(engine::Args args) const;
   // Counts a refusal in the statistics (`command` may be null) and returns `why`.
   std::string_view Refuse(const engine::Command* command, std::string_view why);
+  // Whether the command could take room, but only renews a lock, or the job of the last guard.
+  bool Renews(const engine::Command& command, engine::Args args) const;
   // Why this command of the script is refused; empty when it isn't.
   std::string_view Judge(const engine::Command& command, engine::Args args);
   // Whether all keys of the command are in this partition.
@@ -58,7 +62,11 @@ class ScriptCalls final : public ScriptHost {
   const bool read_only_;
   uint32_t db_;          // SELECT inside of a script is the script's own
   int64_t time_us_ = 0;  // see TimeUs; 0: not asked yet
-  bool wrote_ = false;
+  // It has called a write, so no lack of room stops it. A renewal doesn't count, or it would let
+  // the rest pass.
+  bool has_begun_ = false;
+  // Of the last guard that has passed; see engine::JobName.
+  std::optional<std::tuple<uint32_t, std::string, std::string>> guarded_job_;
   size_t published_bytes_ = 0;
   bool out_of_memory_ = false;  // as of the script's beginning
   std::vector<int> positions_;

@@ -12,6 +12,7 @@
 #include "partition/txn/local_txn.h"
 #include "request/once.h"
 #include "request/retry_state.h"
+#include "request/room_claim.h"
 #include "resp/kept_reply.h"
 
 namespace holdfast::engine {
@@ -140,9 +141,13 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     // Its client is most likely gone. Both would take something from the key.
     partition_->waits().Supersede(waiting->address);
   }
-  const bool is_full = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
-  if (is_full && !caller.waits_already()) return refuse(kOnceFull);
-  return false;
+  const uint64_t limit_bytes = host_->config().once_max_memory_bytes;
+  if (host_->ReceiptBytes() < limit_bytes || caller.waits_already()) return false;
+  const RoomClaim claim = ClaimOf(requests);
+  if (claim == RoomClaim::kNone) return false;
+  if (claim == RoomClaim::kSpare && host_->ReceiptBytes() < WithSpareRoom(limit_bytes))
+    return false;
+  return refuse(kOnceFull);
 }
 
 void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies, Outcome* outcome) {

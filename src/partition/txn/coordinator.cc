@@ -1,5 +1,7 @@
 #include "partition/txn/coordinator.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 
 #include "base/check.h"
@@ -7,6 +9,7 @@
 #include "partition/txn/participant.h"
 #include "request/errors.h"
 #include "request/merge_replies.h"
+#include "request/room_claim.h"
 
 namespace holdfast::engine {
 namespace {
@@ -60,7 +63,12 @@ Coordinator::~Coordinator() = default;
 void Coordinator::AddMember(const Member& member) {
   const PeerRequest& request = *member.request;
   const SlotMap& map = *setting_.map;
-  for (const PeerCommand& one : request.commands) AddKeysOf({one.command, one.args.args(), one.db});
+  absl::InlinedVector<Request, 8> commands;
+  for (const PeerCommand& one : request.commands) {
+    AddKeysOf(commands.emplace_back(Request{one.command, one.args.args(), one.db}));
+  }
+  needs_room_ |=
+      std::ranges::any_of(commands, MayTakeRoom) && ClaimOf(commands) == RoomClaim::kUsual;
   for (const WatchedKey& watch : request.watched) {
     AddKey({watch.db, watch.key, /*needs_value=*/false});
     Site& site = sites_[map.OfKey(watch.key).id];
@@ -101,7 +109,6 @@ void Coordinator::AddKey(TxnKey key, const std::optional<KeyPart>& part) {
 void Coordinator::AddKeysOf(const Request& request) {
   const Command& command = *request.command;
   writes_ |= command.may_write();
-  needs_room_ |= command.NeedsRoom(request.args) || (RunsScript(command) && command.may_write());
   std::vector<int> positions;
   // What makes no sense is for the handler to refuse.
   if (!FindKeys(command, request.args, &positions)) return;

@@ -213,8 +213,13 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
     result->error = waits.TakeMarked({latch.mark->first, latch.mark->second}, latch.waited_ms);
     if (!result->error.empty()) return;
   }
-  answer.lacks_disk = host_->DiskIsFull();
-  answer.lacks_memory = latch.needs_room && !partition_->eviction().EnsureMemory();
+  if (latch.needs_room) {
+    answer.lacks_disk = host_->DiskIsFull();
+    answer.lacks_memory = !partition_->eviction().EnsureMemory();
+  } else if (latch.writes) {
+    answer.lacks_disk = host_->LacksSpareDisk();
+    answer.lacks_memory = partition_->LacksSpareMemory();
+  }
   const uint64_t seen = AddConditions(latch, result);
   if (!result->error.empty()) return;
   if (latch.whole.has_value() ? !RunOnTrial(latch, &answer, &given.write_set)

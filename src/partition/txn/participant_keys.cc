@@ -14,6 +14,7 @@
 #include "partition/partition.h"
 #include "partition/txn/copies.h"
 #include "partition/txn/participant.h"
+#include "request/room_claim.h"
 
 namespace holdfast::engine {
 namespace {
@@ -156,7 +157,9 @@ uint64_t Participant::AddConditions(const TxnLatch& latch, Result* result) {
   const auto find_receipt = [&](const std::string& name, uint64_t digest) {
     std::string value;
     if (!partition_->receipts().CopyReceipt(name, digest, &value)) result->error = kOnceMismatch;
-    answer.lacks_receipts = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
+    const uint64_t limit_bytes = host_->config().once_max_memory_bytes;
+    answer.lacks_receipts =
+        host_->ReceiptBytes() >= (latch.needs_room ? limit_bytes : WithSpareRoom(limit_bytes));
     if (!value.empty()) seen.index = partition_->newest_index();
     return value;
   };

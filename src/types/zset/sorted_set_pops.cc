@@ -245,6 +245,7 @@ constexpr Row kSortedSetPopRows[] = {
         .Timeout(SecondsAt<1>),
     Row("ifscore", Ifscore, 4, kReadonly | kFast | kGuard, KeyAt(1, kKeyRo | kKeyAccess), "0.5.0",
         "key member score", "Makes a transaction do nothing unless a member has this score", "O(1)")
+        .Traits(kGuardsJob)
         .Elements(ElementUse::kNamed),
 };
 

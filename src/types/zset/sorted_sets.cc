@@ -259,14 +259,17 @@ constexpr Row kSortedSetRows[] = {
     Row("zadd", Zadd, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "1.2.0",
         "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
         "Writes members of a sorted set with their scores", "O(M log N) for M of N members")
+        .Traits(kRescoresJob)
         .Elements(ElementUse::kNamed),
     Row("zincrby", Zincrby, 4, kWrite | kDenyOom | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "1.2.0", "key increment member",
         "Adds a number to a member's score", "O(log N) for N members")
+        .Traits(kRescoresJob)
         .Elements(ElementUse::kNamed),
     Row("zrem", Zrem, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "1.2.0",
         "key member [member ...]", "Takes the named members out of a sorted set",
         "O(M log N) for M of N members")
+        .Traits(kRemovesJob)
         .Elements(ElementUse::kNamed),
     Row("zcard", Zcard, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.2.0", "key",
         "Counts the members of a sorted set", "O(1)")

@@ -99,6 +99,9 @@ TEST_CASE("the rows of each trait") {
       {kKeepsSession, "session|keep"},
       {kKeepsLeases, "etcd|keepalive"},
       {kZeroWhenRepeated, "session|open unlock"},
+      {kGuardsJob, "ifscore"},
+      {kRescoresJob, "zadd zincrby"},
+      {kRemovesJob, "zrem"},
       {kDebugs, "debug script|debug"},
       {kEndsWithFloat, "incrbyfloat"},
       {kShowsHelp, RowsWith(&Command::name, std::string_view("help"))}};
