@@ -384,9 +384,27 @@ std::optional<Dispatched> RefuseOrHold(Client* client, const Command& command, A
   return std::nullopt;
 }
 
-void NoteTaken(Client* client, const Command& command) {
+bool ChangesKeys(const Command& command) {
+  return command.has(kWrite) || (command.may_write() && RunsScript(command));
+}
+
+void NoteQueuedWrites(Client* client) {
+  std::optional<uint32_t> databases;
+  for (const QueuedCommand& queued : client->queued) {
+    if (!ChangesKeys(*queued.command)) continue;
+    databases = databases.value_or(0) | WrittenDatabases(queued.request());
+  }
+  client->written_databases = databases.value_or(client->written_databases);
+}
+
+void NoteTaken(Client* client, const Command& command, Args args) {
   client->last_command = &command;
   ++client->commands;
+  if (client->in_multi) {
+    if (command.has(kRunsQueued) && !client->multi_failed) NoteQueuedWrites(client);
+  } else if (ChangesKeys(command)) {
+    client->written_databases = WrittenDatabases({&command, args, client->db});
+  }
 }
 
 }  // namespace
@@ -448,7 +466,7 @@ Dispatched DispatchTo(Client* client, const Command& command, Args args) {
   if (MustMove(*client, command) && client->MoveToFirstCore()) return PutOff(client);
   std::vector<std::string_view> named;
   if (!queued && !NameFields(client, command, &args, &named)) return Dispatched::kDone;
-  NoteTaken(client, command);
+  NoteTaken(client, command, args);
   // Queued commands are shown when EXEC runs them, and EXEC behind them.
   const bool early = ShowsItselfEarly(command) && !queued;
   const bool shows_itself = early || queued || (client->in_multi && command.has(kRunsQueued));
@@ -490,7 +508,7 @@ Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
     const LookAhead::Parsed& request = ahead->front();
     goes_on = !IsRefusedByRules(client, *request.simple, request.args);
     if (goes_on) {
-      NoteTaken(client, *request.simple);
+      NoteTaken(client, *request.simple, request.args);
       goes_on = run.Run(request);
     }
     ahead->Pop();

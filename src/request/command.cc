@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/numbers.h"
 #include "data/history/history.h"
+#include "data/store/record.h"
 
 namespace holdfast::engine {
 namespace {
@@ -129,6 +130,19 @@ bool UsesOtherKeys(const Command& command, Args args) {
   };
   return command.reads_other_keys && args.size() > 2 &&
          std::any_of(args.begin() + 2, args.end(), is_pattern);
+}
+
+uint32_t WrittenDatabases(const Request& request) {
+  const Command& command = *request.command;
+  if (command.route == Route::kSession || command.runs_in_each) return 0;
+  uint32_t databases = 1u << request.db;
+  for (size_t i = 1; command.crosses_databases() && i < request.args.size(); ++i) {
+    int64_t db = 0;
+    // What is no database's number is refused by the handler.
+    if (!command.names_database(request.args, i) || !ParseInt64(request.args[i], &db)) continue;
+    if (db >= 0 && db < data::kLogicalDatabases) databases |= 1u << db;
+  }
+  return databases;
 }
 
 bool ReadsIndex(const Command& command, Args args) {

@@ -400,6 +400,9 @@ uint32_t KeyFlagsOf(const Command& command, const KeySpec& spec, Args args);
 // Whether the request concerns keys that it doesn't name, which may be anywhere: SORT … BY
 // weight_*, SESSION CLOSE, RANGE of a prefix without a hash tag.
 bool UsesOtherKeys(const Command& command, Args args);
+// The databases in which a write may change single keys, a bit for each: none for a flush or swap.
+// Of a script only the selected one is known. REQUIRES: the arity fits.
+uint32_t WrittenDatabases(const Request& request);
 // Whether the request needs the index args[1] up to date: a search, or FT.DROPINDEX with DD.
 bool ReadsIndex(const Command& command, Args args);
 // Whether the command is a read of keys that a follower may answer.

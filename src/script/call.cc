@@ -169,6 +169,7 @@ std::string_view ScriptCalls::Call(Args args, int protocol, std::string* reply) 
   if (!end.empty()) return end;
   const engine::Request request{command, args, db_};
   if (command->has(engine::kWrite)) {
+    written_databases_ |= engine::WrittenDatabases(request);
     has_begun_ |= !Renews(*command, args);
     runs.NoteScriptWrites();
   }

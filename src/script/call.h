@@ -33,6 +33,11 @@ class ScriptCalls final : public ScriptHost {
 
   // ---- For the rows' `in_script` handlers
   void Select(uint32_t db) { db_ = db; }
+  // The databases that WAIT is about, a bit for each: those that the script has written to, or else
+  // the selected one.
+  uint32_t AwaitedDatabases() const {
+    return written_databases_ != 0 ? written_databases_ : 1u << db_;
+  }
   // The time of day, which stands still from the first call on.
   int64_t TimeUs();
   // PUBLISH and SPUBLISH: sent when the script's effects are committed.
@@ -65,6 +70,7 @@ class ScriptCalls final : public ScriptHost {
   // It has called a write, so no lack of room stops it. A renewal doesn't count, or it would let
   // the rest pass.
   bool has_begun_ = false;
+  uint32_t written_databases_ = 0;  // a bit for each
   // Of the last guard that has passed; see engine::JobName.
   std::optional<std::tuple<uint32_t, std::string, std::string>> guarded_job_;
   size_t published_bytes_ = 0;

@@ -11,6 +11,7 @@
 #include "partition/partition.h"
 #include "partition/wait/counted_copies.h"
 #include "request/errors.h"
+#include "script/call.h"
 
 namespace holdfast::script {
 namespace {
@@ -97,9 +98,11 @@ void ReplyCopiesToScript(SessionCall& call, bool of_log) {
     return writer.Error("ERR timeout is not an integer or out of range");
   }
   if (timeout_ms < 0) return writer.Error("ERR timeout is negative");
-  const auto copies = static_cast<int64_t>(CopiesAtReply(call.context));
+  const uint32_t in_memory = call.context.partition().keyspace().map().in_memory;
+  const bool is_logged = (call.script.AwaitedDatabases() & in_memory) == 0;
+  const auto copies = static_cast<int64_t>(is_logged ? CopiesAtReply(call.context) : 0);
   if (!of_log) return writer.Integer(copies);
-  const bool on_disk = call.context.config().durability == engine::Durability::kFsync;
+  const bool on_disk = is_logged && call.context.config().durability == engine::Durability::kFsync;
   writer.Array(2);
   writer.Integer(on_disk ? 1 : 0);
   writer.Integer(on_disk ? copies : 0);

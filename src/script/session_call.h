@@ -32,7 +32,7 @@ std::string_view RunForScript(engine::ExecContext& context, const engine::Comman
                               engine::Args args, uint32_t db, int protocol, std::string* reply);
 
 // WAIT and WAITAOF (`of_log`), which don't wait in a script: they tell how many nodes have
-// everything that was written before.
+// everything that was written before. None has what is written in a database in memory.
 void ReplyCopiesToScript(SessionCall& call, bool of_log);
 
 }  // namespace holdfast::script

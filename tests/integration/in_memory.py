@@ -440,4 +440,32 @@ def no_file_or_backup_seems_to_have_keys_in_memory():
     assert code == 0 and "databases in memory are left out" in text, text
 
 
+@test
+def wait_counts_no_copy_of_a_write_in_memory():
+    nodes = cluster(partitions=2, cores=1)
+    in_script = "redis.call('select', ARGV[1]) redis.call('set', KEYS[1], 1) redis.call('select', 0) return {redis.call('wait', 2, 0), redis.call('waitaof', 1, 2, 0)}"
+
+    def copies(c, *writes) -> list:
+        return c.pipeline([*writes, ("WAIT", 2, 0), ("WAITAOF", 1, 2, 0)])[-2:]
+
+    none, both = [0, [0, 0]], [2, [1, 2]]
+    with cache_of(nodes[0]) as c:
+        equal(copies(c, ("FLUSHDB", "MEMORY")), both, "the log has that")
+    for each in nodes:
+        with cache_of(each) as c:
+            equal(copies(c, ("SET", "a", 1)), none)
+            equal(copies(c, ("SELECT", 0), ("GET", "a"), ("PUBLISH", "news", 1)), none, "it is still the last write")
+            equal(copies(c, ("SET", "b", 1), ("SELECT", CACHE), ("GET", "a")), both)
+            equal(copies(c, ("EVAL", "redis.call('set', KEYS[1], 1)", 1, "a")), none)
+            equal(copies(c, ("SELECT", 0), ("COPY", "b", "b", "DB", CACHE, "REPLACE")), none)
+            equal(copies(c, ("MULTI",), ("SET", "a", 1), ("EXEC",)), both)
+            equal(copies(c, ("MULTI",), ("SELECT", CACHE), ("SET", "a", 1), ("SELECT", 0), ("SET", "a", 1), ("EXEC",)), none)
+            equal(copies(c, ("MULTI",), ("SET", "a", 1), ("DISCARD",)), none)
+            equal(c.pipeline([("MULTI",), ("SELECT", CACHE), ("SET", "a", 1), ("WAIT", 2, 0), ("EXEC",)])[-1][-1], 0)
+            equal(c("EVAL", in_script, 1, "a", CACHE), none)
+            assert c("EVAL", in_script, 1, "a", 0)[0] > 0
+    with Server(memory_databases="all").client() as c:
+        equal(copies(c, ("SET", "a", 1)), none)
+
+
 main()

@@ -305,11 +305,17 @@ void AskForCopies(SessionContext& ctx, int64_t wanted, bool of_redis, int64_t ti
   ctx.core.Spawn(AnswerWithCopies(ctx, wanted, of_redis, timeout_ms, std::move(answer)));
 }
 
+// Whether the client's last write went to a database in memory. No disk or other node will get it.
+bool WroteInMemory(const SessionContext& ctx) {
+  return (ctx.client.written_databases & ctx.core.engine().DatabasesInMemory()) != 0;
+}
+
 // WAIT numreplicas timeout. Its reply comes behind those of all writes before it.
 void Wait(SessionContext& ctx) {
   int64_t replicas;
   int64_t timeout_ms;
   if (!ctx.ParseInt(1, &replicas) || !ParseTimeout(ctx, 2, &timeout_ms)) return;
+  if (WroteInMemory(ctx)) return ctx.reply.Integer(0);
   const bool of_redis = !ctx.in_transaction && ServicesOf(ctx.core).replica_feeds->has_replicas();
   AskForCopies(ctx, std::max<int64_t>(0, replicas), of_redis, timeout_ms,
                [](int64_t copies, resp::Writer& reply) { reply.Integer(copies); });
@@ -332,7 +338,8 @@ void Waitaof(SessionContext& ctx) {
   }
   if (!ParseTimeout(ctx, 3, &timeout_ms)) return;
   // With durability "os" an acknowledged write may not be on disk yet, here and elsewhere.
-  const bool on_disk = ctx.core.config().durability == engine::Durability::kFsync;
+  const bool on_disk =
+      ctx.core.config().durability == engine::Durability::kFsync && !WroteInMemory(ctx);
   AskForCopies(ctx, on_disk ? replicas : 0, /*of_redis=*/false, timeout_ms,
                [on_disk](int64_t copies, resp::Writer& reply) {
                  reply.Array(2);

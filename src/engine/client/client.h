@@ -168,6 +168,8 @@ class Client {
   bool counts_as_blocked = true;  // in INFO; false if it waits for a client that is counted
 
   // ---- State.
+  // Those of its last write, transaction that writes, or script, a bit for each; for WAIT.
+  uint32_t written_databases = 0;
   const Once* once = nullptr;  // while a request that may come again is dispatched
   // Its place among those that CLIENT PAUSE holds; 0 = it isn't held. Changed by Core only.
   uint64_t pause_ticket = 0;
