@@ -1,6 +1,7 @@
 #include "offline/roll_forward.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -244,6 +245,43 @@ Result<RolledForward::Known> RolledForward::KnownOf(const CommittedLog& log, con
   return Known{std::max(own_ms, ReachedInEachMajority(members.value().voters, ends_ms)), likely_ms};
 }
 
+Result<std::optional<int64_t>> RolledForward::EndOfMembersLogs(const CommittedLog& log,
+                                                               uint32_t id) const {
+  const Part& part = parts_.at(id);
+  ASSIGN_OR_RETURN(const std::string record, data::ReadMembership(part.store.get()));
+  // Without one, the node has always been alone, and all logs are its own.
+  if (record.empty()) return std::optional(INT64_MAX);
+  ASSIGN_OR_RETURN(const raft::Membership members, raft::DecodeMembership(record));
+  std::optional<int64_t> end_ms;
+  for (const auto& [whose, revisions] : log.reach()) {
+    const auto [node, group] = whose;
+    if (!raft::IsVoterOf(members, node) && !std::ranges::contains(members.learners, node)) continue;
+    const int64_t ahead_ms = (parts_.contains(group) ? parts_.at(group) : part).ahead_ms;
+    end_ms = std::max(end_ms.value_or(0), HybridLogicalClock::WallMsOf(revisions.last) - ahead_ms);
+  }
+  return end_ms;
+}
+
+// With more nodes than copies, the logs that are there show no gap of a group that other nodes
+// have.
+Status RolledForward::CheckHasAllLogs(const CommittedLog& log, const Goal& goal) const {
+  if (log.reach().empty()) return Status::Ok();
+  const bool goes_beyond_backup = manifest_.moment_ms > goal.known_ms;
+  std::vector<std::string> names;
+  for (size_t i = 0; i < manifest_.groups.size(); ++i) {
+    ASSIGN_OR_RETURN(const std::optional<int64_t> end_ms, EndOfMembersLogs(log, IdAt(shape_, i)));
+    if (end_ms.has_value() && (*end_ms > goal.known_ms || !goes_beyond_backup)) continue;
+    names.push_back(i == shape_.partitions.size()
+                        ? "the group meta"
+                        : fmt::format("partition {}", shape_.partitions[i].number));
+  }
+  if (names.empty()) return Status::Ok();
+  return Status::NotFound(fmt::format(
+      "the archive has no log since the backup from the nodes of {}. Add their directories to it, "
+      "or restore the backup as it is, without --until",
+      fmt::join(names, ", ")));
+}
+
 // No later entry of a parent shows that its seal is missing, but those of its children do. They
 // have higher ids than all that were sealed before the backup.
 Status RolledForward::CheckChildren(const CommittedLog& log, const Goal& goal,
@@ -289,7 +327,7 @@ Status RolledForward::CheckReaches(const CommittedLog& log, const Goal& goal) {
         " UTC, and then a node was recovered. Name a time up to that, or take a "
         "backup from after the recovery");
   }
-  if (!goal.until_ms.has_value()) return Status::Ok();
+  if (!goal.until_ms.has_value()) return CheckHasAllLogs(log, goal);
   return Status::NotFound("the log that is there ends at " + UtcTime(known_ms) +
                           " UTC, so what came between that and the time that you want may be "
                           "missing. Find the rest of it, or take what there is by --until latest");

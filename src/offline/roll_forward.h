@@ -78,6 +78,10 @@ class RolledForward final : public backup::Contents {
     int64_t likely_ms = INT64_MAX;  // unless a voter has lagged, or a missing file had some
   };
   Result<Known> KnownOf(const CommittedLog& log, const Goal& goal, uint32_t id) const;
+  // Up to when the logs of the group's members go; nullopt if none of them is there.
+  Result<std::optional<int64_t>> EndOfMembersLogs(const CommittedLog& log, uint32_t id) const;
+  // For a goal without a time. NotFound when the logs of some groups are missing.
+  Status CheckHasAllLogs(const CommittedLog& log, const Goal& goal) const;
   Status CheckChildren(const CommittedLog& log, const Goal& goal, int64_t whole_ms) const;
   Status CheckReaches(const CommittedLog& log, const Goal& goal);
   static Status Write(Part* part);

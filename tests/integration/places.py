@@ -5,6 +5,7 @@
 # also under: tsan asan
 
 import random
+import shutil
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -492,6 +493,29 @@ def a_backup_fails_when_a_node_with_one_of_its_partitions_dies():
             assert reply is not None and time.monotonic() < began + 30, "it can't be whole"
         assert node_id(nodes[1]) in str(reply) and "try again" in str(reply), reply
     take(nodes[0])
+
+
+@test
+def a_restore_of_the_whole_log_names_the_partitions_whose_archives_are_missing():
+    archive = temp_dir()
+    nodes = stay(placed(size=2, factor=1, partitions=2, log_archive_dir=archive, **ARCHIVE))
+    write = ("MSET", key_of(0, 2), 1, key_of(1, 2), 1)
+    archived(*nodes, write=write)
+    own = archive / node_id(without(nodes, 0))
+    old = shutil.copytree(own, temp_dir() / "old")
+    backup = take(nodes[0])
+    archived(*nodes, *nodes, write=write)
+    for each in nodes:
+        each.kill()
+    restore(backup, "--until", "latest", "--log-archive-dir", archive)
+    shutil.rmtree(own)
+    for is_there in (False, True):
+        if is_there:
+            shutil.copytree(old, own)
+        directory = temp_dir() / "data"
+        code, text = run("--restore", backup, "--until", "latest", "--log-archive-dir", archive, "--dir", directory)
+        assert code == 1 and "no log since the backup from the nodes of partition 1" in text, text
+        assert not (directory / "partitions").exists()
 
 
 @long
