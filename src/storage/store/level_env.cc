@@ -25,6 +25,10 @@ using wal_internal::FrameReader;
 constexpr size_t kBufferBytes = 64 << 10;
 // Files are synced in such steps, since the syncs of the write-ahead log wait behind each.
 constexpr size_t kSyncStepBytes = 2 << 20;
+// Of each piece of a log or manifest: checksum, length(u16 LE), kind of piece.
+constexpr size_t kPieceHeaderBytes = 7;
+// The last frame of a log that another one follows.
+constexpr std::string_view kEndOfLog("\0\0\0\0\0\0", kPieceHeaderBytes - 1);
 
 leveldb::Status ToLevel(const Status& status) {
   switch (status.code()) {
@@ -97,6 +101,14 @@ class Failure {
 struct SyncedFrames {
   mutable std::mutex mutex;
   std::map<std::string, uint64_t> bytes;
+  std::atomic<uint64_t> newest_log{0};  // its number
+};
+
+// What later files show of the end of a framed file.
+enum class FramedEnd {
+  kMayBeTorn,
+  kWholeFrame,
+  kMarked,  // it is kEndOfLog
 };
 
 class SequentialFile final : public leveldb::SequentialFile {
@@ -124,9 +136,8 @@ class SequentialFile final : public leveldb::SequentialFile {
 // The contents of a framed file, without the frames, up to its end or its torn tail.
 class FramedSequentialFile final : public leveldb::SequentialFile {
  public:
-  // `may_be_torn`: no later file shows that this one was complete.
-  FramedSequentialFile(FrameReader reader, std::string path, bool may_be_torn)
-      : reader_(std::move(reader)), path_(std::move(path)), may_be_torn_(may_be_torn) {}
+  FramedSequentialFile(FrameReader reader, std::string path, FramedEnd end)
+      : reader_(std::move(reader)), path_(std::move(path)), end_(end) {}
 
   leveldb::Status Read(size_t n, leveldb::Slice* result, char* scratch) override {
     size_t done = 0;
@@ -174,15 +185,19 @@ class FramedSequentialFile final : public leveldb::SequentialFile {
     if (!found.ok()) return found.status();
     if (found.value() == FrameReader::Found::kFrame) {
       offset_ = next;
+      is_marked_ = rest_ == kEndOfLog;
       return Status::Ok();
     }
     rest_ = {};
     ended_ = true;
     // These files aren't filled ahead: zeros stand where a frame was, or was to be.
-    if (offset_ >= reader_.size()) return Status::Ok();
+    if (offset_ >= reader_.size()) {
+      if (is_marked_ || end_ != FramedEnd::kMarked) return Status::Ok();
+      return Status::Corruption(path_ + " is cut off at offset " + std::to_string(offset_));
+    }
     auto was_durable = reader_.WasDurable(offset_);
     if (!was_durable.ok()) return was_durable.status();
-    if (was_durable.value() || !may_be_torn_) {
+    if (was_durable.value() || end_ != FramedEnd::kMayBeTorn) {
       return Status::Corruption(path_ + " is damaged at offset " + std::to_string(offset_));
     }
     return Status::Ok();
@@ -190,9 +205,10 @@ class FramedSequentialFile final : public leveldb::SequentialFile {
 
   FrameReader reader_;
   const std::string path_;
-  const bool may_be_torn_;
-  std::string_view rest_;  // of the current frame, inside reader_
-  uint64_t offset_ = 0;    // of the next frame
+  const FramedEnd end_;
+  std::string_view rest_;   // of the current frame, inside reader_
+  uint64_t offset_ = 0;     // of the next frame
+  bool is_marked_ = false;  // the current frame is kEndOfLog
   bool ended_ = false;
 };
 
@@ -200,7 +216,6 @@ class FramedSequentialFile final : public leveldb::SequentialFile {
 // LevelDB's doc/log_format.md has the format. Each edit that names that log begins with it.
 leveldb::Status ReadFirstLog(leveldb::SequentialFile* manifest, uint64_t* log) {
   constexpr size_t kBlockBytes = 32 << 10;
-  constexpr size_t kHeaderBytes = 7;  // checksum, length(u16 LE), kind of piece
   constexpr char kWholePiece = 1;
   constexpr char kLastPiece = 4;
   constexpr uint8_t kLogTag = 2;
@@ -212,7 +227,7 @@ leveldb::Status ReadFirstLog(leveldb::SequentialFile* manifest, uint64_t* log) {
     if (!status.ok() || got.empty()) return status;
     ByteReader block(std::string_view(got.data(), got.size()));
     std::string_view header;
-    while (block.ReadBytes(kHeaderBytes, &header)) {
+    while (block.ReadBytes(kPieceHeaderBytes, &header)) {
       const size_t size =
           size_t{static_cast<uint8_t>(header[5])} << 8 | static_cast<uint8_t>(header[4]);
       std::string_view piece;
@@ -256,10 +271,10 @@ class LevelWritableFile final : public leveldb::WritableFile {
         guarded_(guards == LevelGuards::kOn),
         failure_(failure),
         frames_(frames) {
-    uint64_t number = 0;
-    kind_ = KindOf(BaseName(path_), &number);
+    kind_ = KindOf(BaseName(path_), &number_);
     framed_ = guarded_ && kind_ != FileKind::kOther;
-    seed_ = FrameSeed(kind_, number);
+    seed_ = FrameSeed(kind_, number_);
+    if (kind_ == FileKind::kLog) frames_->newest_log = number_;
   }
 
   ~LevelWritableFile() override {
@@ -267,7 +282,7 @@ class LevelWritableFile final : public leveldb::WritableFile {
     // LevelDB doesn't learn of a failure here. The store does: it asks LevelEnv::failure() after
     // each write.
     if (guarded_ && kind_ == FileKind::kLog) {
-      (void)Guard([this] { return SyncFile(); });
+      (void)Guard([this] { return EndLog(); });
     } else {
       (void)Guard([this] { return WriteOut(); });
     }
@@ -313,7 +328,7 @@ class LevelWritableFile final : public leveldb::WritableFile {
     if (buffer_.empty()) return Status::Ok();
     synced_ = false;
     if (!guarded_) return WriteLikeLevelDb();
-    RETURN_IF_ERROR(framed_ ? WriteFrame() : file_->Append(buffer_));
+    RETURN_IF_ERROR(framed_ ? WriteFrames() : file_->Append(buffer_));
     step_bytes_ += buffer_.size();
     buffer_.clear();
     if (step_bytes_ < kSyncStepBytes) return Status::Ok();
@@ -331,8 +346,24 @@ class LevelWritableFile final : public leveldb::WritableFile {
     return file_->WriteAt(size.value(), {&part, 1});
   }
 
-  Status WriteFrame() {
+  // LevelDB makes the next log before it lets go of this one.
+  Status EndLog() {
+    if (frames_->newest_log != number_) {
+      RETURN_IF_ERROR(WriteOut());
+      synced_ = false;
+      RETURN_IF_ERROR(WriteFrame(kEndOfLog));
+    }
+    return SyncFile();
+  }
+
+  Status WriteFrames() {
     const std::string_view records = buffer_;
+    if (kind_ != FileKind::kLog || end_ != 0 || records.size() == 1) return WriteFrame(records);
+    RETURN_IF_ERROR(WriteFrame(records.substr(0, 1)));
+    return WriteFrame(records.substr(1));
+  }
+
+  Status WriteFrame(std::string_view records) {
     FrameHeader header;
     header.length = static_cast<uint32_t>(records.size());
     header.synced_offset = durable_;
@@ -371,6 +402,7 @@ class LevelWritableFile final : public leveldb::WritableFile {
   Failure* const failure_;
   SyncedFrames* const frames_;
   FileKind kind_ = FileKind::kOther;
+  uint64_t number_ = 0;
   bool framed_ = false;
   uint64_t seed_ = 0;
   std::string buffer_;
@@ -423,10 +455,11 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
       leveldb::Status whole = CheckManifestEnd(path, number, size.value());
       if (!whole.ok()) return whole;
     }
-    auto later = kind == FileKind::kLog ? LaterLogHasFrames(path, number) : Result<bool>(false);
-    if (!later.ok()) return ToLevel(later.status());
+    auto end =
+        kind == FileKind::kLog ? EndOfLog(path, number) : Result<FramedEnd>(FramedEnd::kMayBeTorn);
+    if (!end.ok()) return ToLevel(end.status());
     FrameReader reader(std::move(file).value(), size.value(), FrameSeed(kind, number));
-    *result = new FramedSequentialFile(std::move(reader), path, !later.value());
+    *result = new FramedSequentialFile(std::move(reader), path, end.value());
     return leveldb::Status::OK();
   }
 
@@ -532,7 +565,7 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
     auto file = fs_->OpenForReading(path);
     if (!file.ok()) return ToLevel(file.status());
     FrameReader reader(std::move(file).value(), size, FrameSeed(FileKind::kManifest, number));
-    FramedSequentialFile manifest(std::move(reader), path, /*may_be_torn=*/true);
+    FramedSequentialFile manifest(std::move(reader), path, FramedEnd::kMayBeTorn);
     uint64_t log = 0;
     leveldb::Status status = ReadFirstLog(&manifest, &log);
     if (!status.ok() || log == 0) return status;
@@ -543,14 +576,14 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
       if (KindOf(name, &other) == FileKind::kLog && other == log) return leveldb::Status::OK();
     }
     // A power cut may take a log that was never synced.
-    auto later = LaterLogHasFrames(path, log);
-    if (!later.ok() || !later.value()) return ToLevel(later.status());
+    auto end = EndOfLog(path, log);
+    if (!end.ok() || end.value() == FramedEnd::kMayBeTorn) return ToLevel(end.status());
     return leveldb::Status::Corruption(path + " is damaged at its end, or log " +
                                        std::to_string(log) + " is missing");
   }
 
   // A log gets its first frame only after the log before it was synced and closed.
-  Result<bool> LaterLogHasFrames(const std::string& path, uint64_t number) {
+  Result<FramedEnd> EndOfLog(const std::string& path, uint64_t number) {
     auto names = fs_->List(DirectoryOf(path));
     if (!names.ok()) return names.status();
     for (const std::string& name : names.value()) {
@@ -567,9 +600,10 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
       uint64_t next = 0;
       auto found = reader.Frame(0, &header, &records, &next);
       if (!found.ok()) return found.status();
-      if (found.value() == FrameReader::Found::kFrame) return true;
+      if (found.value() != FrameReader::Found::kFrame) continue;
+      return records.size() < kPieceHeaderBytes ? FramedEnd::kMarked : FramedEnd::kWholeFrame;
     }
-    return false;
+    return FramedEnd::kMayBeTorn;
   }
 
   FileSystem* const fs_;
@@ -586,7 +620,7 @@ Status CheckFrames(std::unique_ptr<RandomAccessFile> file, const std::string& pa
   uint64_t number = 0;
   const FileKind kind = KindOf(BaseName(path), &number);
   FrameReader reader(std::move(file), size, FrameSeed(kind, number));
-  return FramedSequentialFile(std::move(reader), path, /*may_be_torn=*/false).SkipAll();
+  return FramedSequentialFile(std::move(reader), path, FramedEnd::kWholeFrame).SkipAll();
 }
 
 std::unique_ptr<LevelEnv> NewLevelEnv(FileSystem* fs, IoThread* background, LevelGuards guards,

@@ -13,6 +13,10 @@
 //    number), and are given to LevelDB up to a torn tail, or refused when the damage is something
 //    else: when a later frame, or a frame in a later log, shows that the place had been durable.
 //    For the end of a manifest that is shown by a log which is gone, though the rest counts on it.
+//    A log that is cut between two frames looks whole. So a log that another one follows ends with
+//    a frame of six zeros, which LevelDB takes for the beginning of a header and ignores. The first
+//    frame of a log is shorter than that header too, and so shows that the log before it has such
+//    an end. Up to 0.5.0, logs have neither.
 //  - P52, P53: after the first failed write or sync of any file nothing is written any more.
 #pragma once
 

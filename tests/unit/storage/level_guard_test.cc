@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "storage/fs/sim_file_system.h"
 #include "storage/io_thread.h"
@@ -264,6 +265,27 @@ TEST_CASE("P51 zeros at the end of a log behind which another one was written ar
   rig.fs.SetContents(first_log, good);
   REQUIRE(rig.KillAndOpen().ok());
   CHECK(rig.Count(0, last) == last + 1);
+}
+
+TEST_CASE("P51 a log that is cut between two frames is refused if another one was written") {
+  GuardRig rig(LevelGuards::kOn);
+  rig.HoldCompactions();
+  const std::string first_log = rig.LogFile();
+  std::vector<size_t> ends;  // of its writes
+  int last = 0;
+  while (rig.LogFile() == first_log) {
+    ends.push_back(rig.fs.Contents(first_log).size());
+    REQUIRE(rig.Put(++last, true).ok());
+  }
+  rig.fs.KillProcess();
+  const std::string good = rig.fs.Contents(first_log);
+  for (const size_t end : ends) {
+    rig.fs.SetContents(first_log, good.substr(0, end));
+    REQUIRE(rig.KillAndOpen().IsCorruption());
+  }
+  rig.fs.SetContents(first_log, good);
+  REQUIRE(rig.KillAndOpen().ok());
+  CHECK(rig.Count(1, last) == last);
 }
 
 TEST_CASE("P51 a torn tail: LevelDB's paranoid checks refuse it, the store passes over it") {
