@@ -168,7 +168,7 @@ class TxnRecords {
 struct StoredTxns {
   std::map<TxnId, Trace> prepared;       // each with its primary and its keys
   std::set<TxnId> committed;             // by commit records and traces
-  std::vector<Dependency> dependencies;  // the latest one on each other partition
+  std::vector<Dependency> dependencies;  // the highest one on each other partition
   std::vector<Trace> traces;
 };
 Result<StoredTxns> ReadTxns(storage::Store* store);

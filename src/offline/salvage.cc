@@ -115,6 +115,20 @@ Status TakeLog(Salvaged* group, txn::CommitBoard* board) {
   return Status::Ok();
 }
 
+// The names of the keys of kOwnDatabase that the log writes or deletes.
+Result<std::set<std::string>> OwnRecordsIn(const raft::Restored& log) {
+  std::set<std::string> names;
+  const auto note = [&names](const data::Effect& effect) {
+    if (effect.database == data::kOwnDatabase) names.emplace(effect.key);
+    return Status::Ok();
+  };
+  for (const raft::Entry& entry : log.entries) {
+    if (entry.kind != raft::EntryKind::kData) continue;
+    RETURN_IF_ERROR(data::ForEachEffect(*entry.payload, note));
+  }
+  return names;
+}
+
 class Salvager {
  public:
   Salvager(const std::vector<Survivor>& survivors, uint32_t meta,
@@ -126,6 +140,7 @@ class Salvager {
     ChooseGroups();
     for (auto& [id, group] : out_.groups) RETURN_IF_ERROR(ChooseLog(&group, spares_complete));
     RETURN_IF_ERROR(EndLogs());
+    RETURN_IF_ERROR(EndLocal());
     RETURN_IF_ERROR(EndDistributed());
     return std::move(out_);
   }
@@ -304,6 +319,33 @@ class Salvager {
     return Status::Ok();
   }
 
+  // Whether a committed entry is lost. A log that reaches its term and its index has it.
+  bool Lacks(const data::Place& entry) const {
+    const auto group = out_.groups.find(entry.partition);
+    if (group == out_.groups.end()) return !IsInherited(entry.partition);
+    return entry.index > group->second.kept.index || entry.term > group->second.kept.term;
+  }
+
+  // Finds the local transactions of which a store has a part, and no log the other one. The store
+  // may have come as a snapshot, or be that of a node without the other partition.
+  Status EndLocal() {
+    for (const auto& [id, copies] : held_) {
+      ASSIGN_OR_RETURN(const std::vector<data::Place> joined, data::ReadJoined(BestOf(id).store));
+      for (const data::Place& part : joined) {
+        if (part.partition == id || !Lacks(part)) continue;
+        if (out_.known.contains(part.partition)) {
+          out_.torn.insert(part.partition);
+        } else {
+          out_.torn_pairs.push_back({out_.known.at(id), part.partition, {}, true});
+        }
+      }
+    }
+    for (const auto& [id, group] : out_.groups) {
+      for (const Copy& copy : group.copies) RETURN_IF_ERROR(data::ForgetJoined(copy.store));
+    }
+    return Status::Ok();
+  }
+
   // A dependency has no term, so a deposed leader may have another entry in its place.
   bool MayLack(const data::Dependency& entry) const {
     const auto group = out_.groups.find(entry.first);
@@ -311,20 +353,37 @@ class Salvager {
     return entry.second > std::min(group->second.kept.index, group->second.certain);
   }
 
-  TornPair FindTorn(uint32_t id, const data::StoredTxns& own, uint32_t other_id,
+  // Whether a deposed leader's log is kept in the place of the entry that the trace names, also if
+  // no survivor has heard of the next leader. The transaction had a record as of that entry, so its
+  // own log writes or deletes that record after the store's last entry, or still has it.
+  // REQUIRES: the other group has no record of it.
+  bool IsReplaced(const data::Trace& trace) const {
+    const auto group = out_.groups.find(trace.other.first);
+    if (group == out_.groups.end() || group->second.is_complete) return false;
+    if (trace.other.second <= group->second.copies[0].log->applied.index) return false;
+    const std::set<std::string>& names = logged_records_.at(group->first);
+    const uint16_t slot = group->second.share.first;
+    return !names.contains(data::IntentName(slot, trace.id)) &&
+           !names.contains(data::CommitRecordName(slot, trace.id));
+  }
+
+  TornPair FindTorn(uint32_t id, const data::StoredTxns& own, const data::Dependency& dependency,
                     const data::StoredTxns& other) const {
-    TornPair pair{out_.known.at(id), other_id, {}};
+    TornPair pair{out_.known.at(id), dependency.first, {}};
     size_t in_ring = 0;
-    bool reaches_back = false;
+    // 0.5.0 has kept the last dependency, which need not be the highest.
+    bool may_lack = MayLack(dependency);
     for (const data::Trace& trace : own.traces) {
-      in_ring += static_cast<uint8_t>(trace.other.first) == static_cast<uint8_t>(other_id);
-      if (trace.other.first != other_id) continue;
-      const bool is_whole = !MayLack(trace.other) || other.prepared.contains(trace.id) ||
-                            other.committed.contains(trace.id);
-      reaches_back |= is_whole;
-      if (!is_whole) pair.txns.push_back(trace);
+      in_ring += static_cast<uint8_t>(trace.other.first) == static_cast<uint8_t>(pair.other);
+      if (trace.other.first != pair.other) continue;
+      may_lack |= MayLack(trace.other);
+      if (other.prepared.contains(trace.id) || other.committed.contains(trace.id)) continue;
+      if (MayLack(trace.other) || IsReplaced(trace)) pair.txns.push_back(trace);
     }
-    pair.may_have_earlier = !reaches_back && (in_ring == 0 || in_ring == data::kTraces);
+    // A whole transaction says nothing of those before it: they commit in another order than they
+    // are prepared in.
+    pair.may_have_earlier =
+        (may_lack || !pair.txns.empty()) && (in_ring == 0 || in_ring == data::kTraces);
     std::ranges::sort(pair.txns, {}, &data::Trace::at_ms);
     return pair;
   }
@@ -338,14 +397,12 @@ class Salvager {
       committed.insert(read.value().committed.begin(), read.value().committed.end());
       txns[id] = std::move(read).value();
     }
+    for (const auto& [id, group] : out_.groups) {
+      ASSIGN_OR_RETURN(logged_records_[id], OwnRecordsIn(*group.copies[0].log));
+    }
     for (const auto& [id, copies] : held_) {
       for (const data::Dependency& dependency : txns[id].dependencies) {
-        // The record has the last dependency that was written, which need not be the highest.
-        const auto may_be_torn = [&](const data::Trace& trace) {
-          return trace.other.first == dependency.first && MayLack(trace.other);
-        };
-        if (!MayLack(dependency) && std::ranges::none_of(txns[id].traces, may_be_torn)) continue;
-        TornPair pair = FindTorn(id, txns[id], dependency.first, txns[dependency.first]);
+        TornPair pair = FindTorn(id, txns[id], dependency, txns[dependency.first]);
         if (!pair.txns.empty() || pair.may_have_earlier) out_.torn_pairs.push_back(std::move(pair));
       }
     }
@@ -365,7 +422,8 @@ class Salvager {
   const uint32_t meta_;
   const engine::CommitStatuses& statuses_;
   uint32_t next_id_ = 0;
-  std::map<uint32_t, std::vector<Copy>> held_;  // the copies that have anything
+  std::map<uint32_t, std::vector<Copy>> held_;                // the copies that have anything
+  std::map<uint32_t, std::set<std::string>> logged_records_;  // OwnRecordsIn each log that is kept
   Salvage out_;
 };
 

@@ -73,7 +73,7 @@ struct Salvage {
   std::map<uint32_t, data::Share> known;  // the groups that any survivor knows
   std::map<uint32_t, Salvaged> groups;    // by id
   std::vector<SlotRange> missing;         // slots of which nobody has anything
-  std::set<uint32_t> torn;                // see txn::LogEnds::Torn
+  std::set<uint32_t> torn;                // groups that lose their part of a local transaction
   std::vector<TornPair> torn_pairs;
 };
 

@@ -173,6 +173,30 @@ def half_of_a_distributed_transaction_is_told_of_after_a_split():
 
 @long
 @test
+def half_of_a_transaction_that_came_in_a_snapshot_is_told_of():
+    leader, other, survivor = cluster(3, partitions=3, cores=1, cluster_election_timeout=8000, cluster_log_retention="1mb", rebalance="no")
+    lead_all(leader, 3)
+    with leader.client() as c:
+        c.pipeline([*(("SET", key, "old") for key in (A, B, C)), ("WAIT", 2, 0)])
+        survivor.kill()
+        c("MSET", A, "new", C, "new")
+        outrun(c, A)
+        c("DEBUG", "RELOAD")
+        c("CLUSTER", "TRANSFER", 2, node_id(other))
+    wait_for("it leads", lambda: raft(other, "partition_2")["role"] == "leader")
+    with paused(other):
+        survivor.start()  # nobody sends it partition 2
+        wait_for("it has the snapshot", lambda: "partition 0: its state is the snapshot" in survivor.log_text())
+        leader.kill()
+        survivor.terminate()
+    other.kill()
+    text = run("--recover", survivor.directory)[1]
+    assert "partition 2 loses its part of a transaction that others keep" in text, text
+    assert "loses its part" not in run("--recover", survivor.directory, "--with", other.directory)[1]
+
+
+@long
+@test
 def half_of_a_transaction_behind_one_that_is_left_out_is_told_of():
     leader, other, survivor = cluster(3, partitions=3, cores=1, cluster_election_timeout=4000, rebalance="no")
     lead_all(leader, 3)

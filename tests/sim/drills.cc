@@ -130,13 +130,20 @@ class SalvageCheck {
     }
   }
 
-  // Only a part that a store had already may be kept alone.
+  bool IsToldToLosePart(uint32_t id) const {
+    return salvage_.torn.contains(id) ||
+           std::ranges::contains(salvage_.torn_pairs, id, &offline::TornPair::other);
+  }
+
+  // Only a part that a store had already may be kept alone, and the report says so.
   void CheckLocalTxns(const offline::Salvaged& group) {
     const uint32_t id = group.share.id;
     for (const auto& [index, payload] : truth_.FinalPayloads(id)) {
-      if (index <= group.copies[0].log->applied.index || !Keeps(id, index)) continue;
+      if (!Keeps(id, index)) continue;
+      const bool was_stored = index <= group.copies[0].log->applied.index;
       CHECK(data::ForEachPart(payload, [&](size_t, const std::vector<data::Place>& needs) {
               for (const data::Place& need : needs) {
+                if (was_stored && (!need.joined || IsToldToLosePart(need.partition))) continue;
                 if (!Keeps(need.partition, need.index) && !HasKeptChild(need.partition))
                   Fail(id, "keeps a part that needs a lost entry of group " +
                                std::to_string(need.partition));

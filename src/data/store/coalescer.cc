@@ -159,7 +159,17 @@ Status Coalescer::Fold(const SharedBytes& payload) {
   CarryOut();
   is_folding_ = false;
   if (std::exchange(needs_payload_, false)) held_.push_back(payload);
-  return status;
+  return status.ok() ? AddParts(*payload) : status;
+}
+
+Status Coalescer::AddParts(std::string_view payload) {
+  if (!HasParts(payload)) return Status::Ok();
+  return ForEachPart(payload, [this](size_t, const std::vector<Place>& needs) {
+    for (const Place& need : needs) {
+      if (need.joined) joined_[need.partition] = {need.index, need.term};
+    }
+    return Status::Ok();
+  });
 }
 
 Status Coalescer::Add(const Effect& effect) {
@@ -349,6 +359,11 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
   RETURN_IF_ERROR(past_.Write(store_, &batch_));
   if (job.membership != nullptr) batch_.Put(kMembershipRecord, *job.membership);
   if (job.terms != nullptr) batch_.Put(kTermsRecord, *job.terms);
+  for (const auto& [partition, entry] : std::exchange(joined_, {})) {
+    std::string key(kJoinedRecords);
+    AppendFixed32BE(&key, partition);
+    batch_.Put(key, EncodeApplied(entry));
+  }
   if (revision_ > 0) {
     // An effect may keep an older revision, and so may all of a job.
     Result<uint64_t> stored = ReadRevision(store_);

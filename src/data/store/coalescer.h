@@ -101,8 +101,11 @@ class Coalescer {
 
   // REQUIRES: the effect's payload stays until Write.
   Status Add(const Effect& effect);
-  // Adds the effects of a payload that the caller may free. Small records are copied, each into the
-  // place of the one that it replaces. A payload with anything else is held until Write.
+  // Notes where the payload's transactions have their other parts (kJoinedRecords).
+  Status AddParts(std::string_view payload);
+  // Adds the effects and parts of a payload that the caller may free. Small records are copied,
+  // each into the place of the one that it replaces. A payload with anything else is held until
+  // Write.
   Status Fold(const SharedBytes& payload);
   // Writes the outcome and the position in one batch, and starts over. Records are sorted by
   // their keys: the same job gives the same batches everywhere.
@@ -217,11 +220,12 @@ class Coalescer {
   storage::StoreBatch batch_;  // of Write: it grows once in a job
   ReceiptBlocks receipts_;
   PastWriter past_;
-  std::string scratch_;            // for records that are put together
-  std::string_view databases_;     // the last "databases" effect's map; empty without one
-  uint64_t revision_ = 0;          // the largest of any effect
-  size_t whole_record_bytes_ = 0;  // of each Pending::record
-  size_t memory_bytes_ = 0;        // of all else
+  std::map<uint32_t, AppliedState> joined_;  // by partition
+  std::string scratch_;                      // for records that are put together
+  std::string_view databases_;               // the last "databases" effect's map; empty without one
+  uint64_t revision_ = 0;                    // the largest of any effect
+  size_t whole_record_bytes_ = 0;            // of each Pending::record
+  size_t memory_bytes_ = 0;                  // of all else
   PersistStats stats_;
 };
 

@@ -147,6 +147,7 @@ Status PersistEntries(storage::Store* store, const PersistJob& job, bool sync,
     CHECK(job.payloads[i] != nullptr);
     RETURN_IF_ERROR(ForEachEffect(
         *job.payloads[i], [&coalescer](const Effect& effect) { return coalescer.Add(effect); }));
+    RETURN_IF_ERROR(coalescer.AddParts(*job.payloads[i]));
     // The last batch carries the job's own position, and the sync that covers the earlier ones.
     if (!job.positions.empty() && i + 1 < job.payloads.size() && coalescer.IsFull(job)) {
       RETURN_IF_ERROR(coalescer.Write(job.positions[i], job, /*sync=*/false));
@@ -210,6 +211,33 @@ Result<std::string> ReadTerms(storage::Store* store) {
   Result<bool> found = GetSystem(store, kTermsRecord, &value);
   if (!found.ok()) return found.status();
   return found.value() ? value : std::string();
+}
+
+Result<std::vector<Place>> ReadJoined(storage::Store* store) {
+  std::vector<Place> places;
+  const std::unique_ptr<storage::StoreIterator> records = store->NewIterator();
+  records->Seek(kJoinedRecords);
+  for (; records->Valid() && records->key().starts_with(kJoinedRecords); records->Next()) {
+    const std::string_view partition = records->key().substr(kJoinedRecords.size());
+    if (partition.size() != sizeof(uint32_t)) {
+      return Status::Corruption("the record of a transaction's part is damaged");
+    }
+    AppliedState entry;
+    RETURN_IF_ERROR(DecodeApplied(records->value(), &entry));
+    places.push_back({LoadFixed32BE(partition.data()), entry.term, entry.index, /*joined=*/true});
+  }
+  RETURN_IF_ERROR(records->status());
+  return places;
+}
+
+Status ForgetJoined(storage::Store* store) {
+  storage::StoreBatch batch;
+  RETURN_IF_ERROR(store->Scan(kJoinedRecords, "", [&batch](std::string_view key, std::string_view) {
+    if (!key.starts_with(kJoinedRecords)) return false;
+    batch.Delete(key);
+    return true;
+  }));
+  return batch.changes() == 0 ? Status::Ok() : store->Write(batch, /*sync=*/true);
 }
 
 Status WriteLeft(storage::Store* store, const AppliedState& applied, std::string_view membership,

@@ -133,6 +133,10 @@ Result<AppliedState> ReadApplied(storage::Store* store);
 Result<std::string> ReadMembership(storage::Store* store);
 // The record of the log's terms; empty when there is none.
 Result<std::string> ReadTerms(storage::Store* store);
+// The entries that kJoinedRecords name.
+Result<std::vector<Place>> ReadJoined(storage::Store* store);
+// Deletes those records, durably: for a cluster whose logs have ended.
+Status ForgetJoined(storage::Store* store);
 // Makes a new store that of a node which has left the group, durably; see raft::Leave.
 Status WriteLeft(storage::Store* store, const AppliedState& applied, std::string_view membership,
                  uint64_t removed_at);

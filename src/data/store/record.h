@@ -110,6 +110,10 @@ inline constexpr std::string_view kMembershipRecord = "smembership";
 // The terms of the log's entries, and which of them are aborted: txn/term_history.h. Only where
 // there are several partitions.
 inline constexpr std::string_view kTermsRecord = "sterms";
+// Followed by a partition(u32 BE): its entry with a part of the last local transaction that it had
+// in common with this one, as EncodeApplied has it. Only a recovery reads these
+// (offline/salvage.h). 0.5.0 passes them on in snapshots, and writes none.
+inline constexpr std::string_view kJoinedRecords = "sjoined";
 // The node has left the group, and the store has no keys: format(1) raft::Leave::removed_at(u64).
 inline constexpr std::string_view kLeftRecord = "sleft";
 

@@ -136,9 +136,15 @@ const Latches::Latch* Participant::LatchOf(const TxnId& id, const TxnTicket& tic
   return nullptr;
 }
 
+// The record never falls: a recovery finds by it that transactions without a trace may be torn.
 void Participant::AddDependency(const data::Dependency& dependency) {
-  partition_->PutOwn(data::DependencyName(partition_->slots().first, dependency.first),
-                     data::EncodeDependency(dependency.second), host_->NowMs());
+  const std::string name = data::DependencyName(partition_->slots().first, dependency.first);
+  const data::Keyspace& keyspace = partition_->keyspace();
+  uint64_t index = dependency.second;
+  if (const data::Object* const record = keyspace.own()->table.Find(keyspace.HashReceipt(name))) {
+    index = std::max(index, data::DependencyOf(name, record->value()).value().second);
+  }
+  partition_->PutOwn(name, data::EncodeDependency(index), host_->NowMs());
 }
 
 void Participant::NoteApplied(const TxnId& id, const data::WriteSet& write_set,

@@ -331,6 +331,56 @@ TEST_CASE("nor of one that the shape knows to be lost in a parent") {
   CHECK(ValueOf(&fs, 1, "k") == "one");
 }
 
+// A transaction that partition 0 has applied, and that partition 1 has prepared in this entry.
+void AddTrace(storage::WalBatch* log, uint64_t index, uint64_t number, uint64_t prepared_at) {
+  const auto place = static_cast<uint8_t>(number % data::kTraces);
+  log->AddEntry(
+      storage::WalKind::kData, 0, 3, index,
+      PutPayload(data::TraceName(0, 1, place), data::ObjectType::kString,
+                 data::EncodeTrace({number, 0}, {1, prepared_at}, 1, {}), data::kOwnDatabase));
+}
+
+// Recovers a node that is the majority of partition 0, whose log `fill` continues from entry 4 on.
+// Its entry 3 depends on this one of partition 1.
+std::vector<TornPair> TornPairsOf(uint64_t dependency,
+                                  absl::FunctionRef<void(storage::WalBatch*)> fill) {
+  storage::SimFileSystem fs;
+  const raft::NodeId self = storage::OpenDataDirectory(&fs, "/data", 2).value().identity().node_id;
+  MakeNode(&fs, 2, [&](storage::WalBatch* log) {
+    log->AddEntry(storage::WalKind::kConfiguration, 0, 3, 2,
+                  raft::EncodeMembership({{self}, {}, {}}));
+    log->AddEntry(storage::WalKind::kData, 0, 3, 3,
+                  PutPayload(data::DependencyName(0, 1), data::ObjectType::kString,
+                             data::EncodeDependency(dependency), data::kOwnDatabase));
+    // Partition 1 knows of no later leader.
+    log->AddEntry(storage::WalKind::kNoop, 1, 4, 2, std::string_view());
+    fill(log);
+  });
+  const auto recovery = RecoverAlone(&fs, RecoveryOptions::Kind::kInPlace);
+  REQUIRE(recovery.status().message() == "");
+  std::vector<TornPair> pairs;
+  for (const auto& [pair, other] : recovery.value().torn_pairs) pairs.push_back(pair);
+  return pairs;
+}
+
+TEST_CASE("a whole transaction doesn't hide the torn ones that have lost their traces") {
+  const std::vector<TornPair> pairs = TornPairsOf(200, [](storage::WalBatch* log) {
+    for (uint64_t number = 0; number < 100; ++number)
+      AddTrace(log, 4 + number, number, 100 + number);
+    AddTrace(log, 104, 100, 1);  // it was prepared long ago
+  });
+  REQUIRE(pairs.size() == 1);
+  CHECK(pairs[0].may_have_earlier);
+}
+
+TEST_CASE("a transaction is torn if a deposed leader has another entry in its place") {
+  const std::vector<TornPair> pairs =
+      TornPairsOf(2, [](storage::WalBatch* log) { AddTrace(log, 4, 7, 2); });
+  REQUIRE(pairs.size() == 1);
+  CHECK(pairs[0].txns.size() == 1);
+  CHECK(!pairs[0].may_have_earlier);
+}
+
 TEST_CASE("of a whole transaction a recovery takes everything") {
   storage::SimFileSystem fs;
   MakeNode(&fs, 2, [](storage::WalBatch* log) {
