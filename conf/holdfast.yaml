@@ -174,13 +174,15 @@ tls-auto-reload-interval: 2
 protected-mode: yes
 
 # Users as ACL LIST shows them, each beginning with the word user: a list of 'user alice on >secret
-# ~cache:* +@all'. They count until users are changed for the first time; from then on the cluster
-# remembers them.
+# ~cache:* +@all'. A start applies what has been edited here since the last one.
 users: ""
 
-# Commands, as in 'flushall config|set', that the default user may not run, as long as it has no
-# rules of its own. Other users have the rights that they are given.
+# Commands, as in 'flushall config|set', that no user may run, whatever its rules are. In a cluster
+# they are disabled as long as any node names them.
 disabled-commands: ""
+
+# Whether CONFIG SET may change dbfilename. It never changes dir.
+enable-protected-configs: yes
 
 # A file of users, one a line as ACL LIST shows them, which ACL LOAD reads and ACL SAVE writes. At
 # the start it counts like the option users.
@@ -198,7 +200,7 @@ acllog-max-len: 128
 # The data directory; created when it doesn't exist.
 dir: ./data
 
-# How many databases SELECT can choose from, 16 to 32. Give all nodes the same. (16 to 32)
+# How many databases SELECT can choose from, 1 to 32. Give all nodes the same. (1 to 32)
 databases: 16
 
 # Threads that execute commands; 0: one for each CPU, and no more than a container may use. It may
@@ -466,8 +468,8 @@ maxmemory: 0
 maxmemory-policy: noeviction
 
 # Numbers of databases, as in '1 2', or the word all, that are to be in memory only, for caches: a
-# failover, or the restart of a single node, empties them. One that has keys on disk stays as it is,
-# with a warning, until FLUSHDB MEMORY.
+# failover, or the restart of a single node, empties them. One that has keys on disk stops the
+# start. One that no node names any more is emptied, and durable again.
 memory-databases: ""
 
 # The policy of eviction for databases in memory only; see maxmemory-policy. Their keys are evicted
@@ -614,6 +616,10 @@ log-level: notice
 
 # The form of the log's lines: legacy, which is plain text, logfmt or json. (CONFIG SET)
 log-format: legacy
+
+# Keeps the names of users, keys and indexes, and the arguments of commands, out of the log,
+# including the audit log. What scripts log themselves stays.
+hide-user-data-from-log: no
 
 # The file to log to, appended; empty: standard output.
 log-file: ""

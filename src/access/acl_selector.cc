@@ -328,9 +328,18 @@ void AclSelector::SetCategory(const CommandTable& table, size_t category, bool a
   all_commands_ = allowed && (all_commands_ || commands_.all());
 }
 
+bool AddCommand(const CommandTable& table, std::string_view name, AclSelector::Commands* commands) {
+  const Command* const command = FindByFullName(table, name);
+  if (command == nullptr) return false;
+  commands->set(command->id);
+  for (const Command& subcommand : command->subcommands) commands->set(subcommand.id);
+  return true;
+}
+
 // ---- Questions
 
 bool AclSelector::AllowsCommand(const Command& command, Args args) const {
+  if (IsDisabled(command)) return false;
   if (all_commands_ || command.has(kNoAuth) || commands_.test(command.id)) return true;
   const auto it = first_args_.find(command.id);
   if (it == first_args_.end() || args.size() < 2) return false;

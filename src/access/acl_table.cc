@@ -6,12 +6,14 @@
 
 namespace holdfast::engine {
 
-void AclUsers::Set(std::shared_ptr<const AclTable> table, const std::string& requirepass,
-                   std::span<const std::string> disabled) {
+void AclUsers::Set(std::shared_ptr<const AclTable> table, const std::string& requirepass) {
+  const bool disables_others = table->disabled != table_->disabled;
   table_ = std::move(table);
   std::string hash = requirepass.empty() ? std::string() : Sha256Hex(requirepass);
-  if (implied_ == nullptr || hash != implied_password_hash_) {
-    implied_ = std::make_shared<const AclUser>(AclUser::Default(commands_, requirepass, disabled));
+  if (implied_ == nullptr || hash != implied_password_hash_ || disables_others) {
+    AclUser user = AclUser::Default(commands_, requirepass);
+    user.Disable(table_->disabled);
+    implied_ = std::make_shared<const AclUser>(std::move(user));
     implied_password_hash_ = std::move(hash);
   }
   const auto it = table_->users.find("default");

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -25,6 +24,8 @@ struct AclTable {
   // By name. The default user is among them when it has rules of its own; else it follows from
   // requirepass, which each core knows.
   std::map<std::string, AclUserPtr, std::less<>> users;
+  // What nobody may run. `users` have it already.
+  AclSelector::Commands disabled;
 };
 
 // A core's present table. Loop thread of the core only.
@@ -32,13 +33,9 @@ class AclUsers {
  public:
   explicit AclUsers(const CommandTable& commands) : commands_(commands) {}
 
-  // `requirepass`: the default user's password when the table has no such user. `disabled`: what
-  // that user may not run then; always the same.
-  void Set(std::shared_ptr<const AclTable> table, const std::string& requirepass,
-           std::span<const std::string> disabled);
-  void SetPassword(const std::string& requirepass, std::span<const std::string> disabled) {
-    Set(table_, requirepass, disabled);
-  }
+  // `requirepass`: the default user's password when the table has no such user.
+  void Set(std::shared_ptr<const AclTable> table, const std::string& requirepass);
+  void SetPassword(const std::string& requirepass) { Set(table_, requirepass); }
 
   uint64_t revision() const { return table_->revision; }
   uint64_t changed() const { return table_->changed; }

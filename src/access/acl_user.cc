@@ -51,8 +51,7 @@ AclUser::AclUser(std::string name, bool all_channels) : name_(std::move(name)) {
   selectors_.emplace_back(all_channels);
 }
 
-AclUser AclUser::Default(const CommandTable& table, std::string_view password,
-                         std::span<const std::string> disabled) {
+AclUser AclUser::Default(const CommandTable& table, std::string_view password) {
   AclUser user("default", true);
   for (const std::string_view rule : {"+@all", "~*", "&*", "on", "nopass"}) {
     CHECK(user.Apply(table, rule, true) == AclFault::kNone);
@@ -60,13 +59,18 @@ AclUser AclUser::Default(const CommandTable& table, std::string_view password,
   if (!password.empty()) {
     CHECK(user.Apply(table, ">" + std::string(password), true) == AclFault::kNone);
   }
-  for (const std::string& command : disabled) {
-    CHECK(user.Apply(table, "-" + command, true) == AclFault::kNone);
-  }
   return user;
 }
 
+void AclUser::Disable(const AclSelector::Commands& commands) {
+  for (AclSelector& selector : selectors_) selector.Disable(commands);
+}
+
 bool AclUser::unrestricted() const {
+  return has_all_rights() && !selectors_.front().has_disabled();
+}
+
+bool AclUser::has_all_rights() const {
   return std::any_of(selectors_.begin(), selectors_.end(), [](const AclSelector& selector) {
     return selector.all_commands() && selector.all_keys() && selector.all_channels() &&
            selector.all_databases();

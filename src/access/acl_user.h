@@ -70,10 +70,16 @@ class AclSelector {
   // don't exist yet, which +@all includes.
   static constexpr size_t kMaxCommands = 1024;
 
+  using Commands = std::bitset<kMaxCommands>;  // by id
+
   explicit AclSelector(bool with_all_channels) : all_channels_(with_all_channels) {}
 
   // Changes it by a rule: "+get", "-@write", "~key*", "allchannels" ….
   [[nodiscard]] AclFault Apply(const CommandTable& table, std::string_view rule);
+  // See AclUser::Disable.
+  void Disable(const Commands& commands) { disabled_ = commands; }
+  bool has_disabled() const { return disabled_.any(); }
+  bool IsDisabled(const Command& command) const { return disabled_[command.id]; }
 
   bool all_keys() const { return all_keys_; }
   bool all_channels() const { return all_channels_; }
@@ -124,7 +130,8 @@ class AclSelector {
   bool all_keys_ = false;
   bool all_channels_ = false;
   bool all_commands_ = false;
-  std::bitset<kMaxCommands> commands_;
+  Commands commands_;
+  Commands disabled_;
   std::vector<std::string> rules_;  // behind "+@all" or "-@all": "+get", "-@write", "+select|0"
   // First arguments with which a command may be run that may not be run otherwise, by its id.
   std::map<uint32_t, std::set<std::string>> first_args_;
@@ -137,18 +144,22 @@ class AclSelector {
   std::set<std::string, std::less<>> rule_set_;  // rules_ without their signs
 };
 
+// Adds a command, as in "flushall" or "config|set", with its subcommands. False: there is none.
+[[nodiscard]] bool AddCommand(const CommandTable& table, std::string_view name,
+                              AclSelector::Commands* commands);
+
 class AclUser {
  public:
   // A user that may do nothing and can't log in. `all_channels`: acl-pubsub-default says so.
   AclUser(std::string name, bool all_channels);
-  // The user that every client is before AUTH: it may do everything but run what is `disabled`.
-  // `password` may be empty.
-  static AclUser Default(const CommandTable& table, std::string_view password,
-                         std::span<const std::string> disabled = {});
+  // The user that every client is before AUTH: it may do everything. `password` may be empty.
+  static AclUser Default(const CommandTable& table, std::string_view password);
 
   // Changes it by a rule, those of a selector included; "" changes nothing. `table` and
   // `all_channels` (what "reset" and new selectors begin with) are those of the node.
   [[nodiscard]] AclFault Apply(const CommandTable& table, std::string_view rule, bool all_channels);
+  // Denies these commands whatever the rules say. Describe doesn't show that.
+  void Disable(const AclSelector::Commands& commands);
 
   const std::string& name() const { return name_; }
   bool on() const { return on_; }
@@ -159,6 +170,8 @@ class AclUser {
   const std::vector<AclSelector>& selectors() const { return selectors_; }
   // Everything is allowed.
   bool unrestricted() const;
+  // The same, apart from disabled commands.
+  bool has_all_rights() const;
   std::vector<std::string> FlagNames() const;  // "on", "rate:1000"
   // What its connections may take together; null: there is no limit. Any thread.
   UserShare* share() const { return share_.share.get(); }

@@ -20,6 +20,7 @@
 #include "base/numbers.h"
 #include "base/rng.h"
 #include "cluster/meta/acl_file.h"
+#include "cluster/meta/own_files.h"
 #include "cluster/meta/users.h"
 #include "config/redact.h"
 #include "engine/client/access_control.h"
@@ -155,7 +156,16 @@ struct FileWork {
   std::string path;
   std::string text;
   Status status;
+  cluster::UserMap users;  // of the text
 };
+
+// Replies to ACL LOAD or SAVE, once the next start would know what the file has.
+void FinishWithFile(Core& first, const std::shared_ptr<Deferred>& deferred,
+                    const cluster::UserMap& users) {
+  ServicesOf(first).own_files->NoteUsers(users, [&first, deferred] {
+    first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
+  });
+}
 
 // Runs `work` off the loop and `done` on core 0.
 void OnFile(SessionContext& ctx, std::function<void(Core&, FileWork*)> prepare,
@@ -342,18 +352,14 @@ void AclSave(SessionContext& ctx) {
   OnFile(
       ctx,
       [](Core& first, FileWork* file) {
-        for (const auto& [name, user] : first.access().users().All()) {
+        file->users = first.access().users().All();
+        for (const auto& [name, user] : file->users) {
           file->text += UserLine(first.engine().commands(), *user) + "\n";
         }
       },
       [](FileWork* file) { file->status = cluster::ReplaceAclText(file->path, file->text); },
       [](Core& first, const std::shared_ptr<Deferred>& deferred, FileWork* file) {
-        if (file->status.ok()) {
-          resp::Reply ok;
-          ok.type = resp::ReplyType::kSimple;
-          FinishFromFirst(first, deferred, std::move(ok));
-          return;
-        }
+        if (file->status.ok()) return FinishWithFile(first, deferred, file->users);
         LogWarning("ACL SAVE: {}", file->status.message());
         FailFromFirst(first, deferred,
                       "ERR There was an error trying to save the ACLs. Please check the server "
@@ -388,11 +394,14 @@ void AclLoad(SessionContext& ctx) {
         for (const AclUser& user : users) {
           args.push_back(user.name());
           args.push_back(user.Describe(table));
+          file->users.emplace(user.name(), std::make_shared<const AclUser>(user));
         }
-        ServicesOf(first).users->Change(std::move(args),
-                                        [&first, deferred](const resp::Reply& reply) {
-                                          FinishFromFirst(first, deferred, reply);
-                                        });
+        ServicesOf(first).users->Change(
+            std::move(args),
+            [&first, deferred, loaded = std::move(file->users)](const resp::Reply& reply) {
+              if (reply.is_error()) return FinishFromFirst(first, deferred, reply);
+              FinishWithFile(first, deferred, loaded);
+            });
       });
 }
 

@@ -25,6 +25,7 @@ class LogArchive;
 }  // namespace holdfast::backup
 namespace holdfast::cluster {
 class Cluster;
+class OwnFiles;
 class Repairer;
 class Reshaper;
 class Users;
@@ -82,12 +83,12 @@ class Services final : public engine::EngineHost {
   cluster::Reshaper* reshaper = nullptr;
   cluster::Repairer* repairer = nullptr;
   cluster::Users* users = nullptr;
+  cluster::OwnFiles* own_files = nullptr;
   const std::vector<std::unique_ptr<history::Readers>>* history_readers = nullptr;  // by core
   redis::ReplicaFeeds* replica_feeds = nullptr;
   redis::SnapshotFile* snapshot_file = nullptr;
   backup::Backups* backups = nullptr;
   backup::LogArchive* log_archive = nullptr;
-  std::atomic<bool> has_socket_file{false};  // unixsocket is set, and could be made
   SaveState save;
   FunctionChanges function_changes;
   LoadHistory load_history;  // filled by admin/history.h

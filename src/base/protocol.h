@@ -21,6 +21,9 @@ inline constexpr std::string_view kPreviousRelease = "0.5.0";
 // All of Valkey's libraries get its dialect. Leaders of 0.5.0 would read their parts of a search in
 // another one.
 inline constexpr uint16_t kProtocolWithValkeysDialect = 8;
+// Nodes tell the meta group what their files say (cluster/meta/own_files.h). A leader of 0.5.0
+// lacks the subcommands for that.
+inline constexpr uint16_t kProtocolWithSharedAccess = 8;
 
 // DUMP has a key's fence and a stream's requests (rdb/dump.h). RESTORE of 0.5.0 would refuse those.
 inline constexpr uint16_t kProtocolWithWholeCopies = 8;

@@ -1,6 +1,7 @@
 #include "config/audit.h"
 
 #include <algorithm>
+#include <atomic>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +17,8 @@ namespace {
 
 constexpr size_t kAuditArgumentBytes = 1024;
 constexpr size_t kAuditLineBytes = 8192;
+
+std::atomic<bool> hides_user_data = false;
 
 // "OK", or the code of the error, whose text may quote a secret.
 std::string_view OutcomeIn(std::string_view reply) {
@@ -38,7 +41,8 @@ std::vector<std::string> LinesWithArguments(const std::string& name, const Reque
   std::vector<std::string> lines = {name};
   for (size_t i = request.command->parent.empty() ? 1 : 2; i < request.args.size(); ++i) {
     if (lines.back().size() > kAuditLineBytes) lines.push_back(name + " (continued)");
-    const std::string_view arg = AuditedArgument(*request.command, request.args, i, is_in_doubt);
+    const std::string_view arg =
+        LoggedUserData(AuditedArgument(*request.command, request.args, i, is_in_doubt));
     lines.back() += ' ';
     AppendQuoted(arg.substr(0, kAuditArgumentBytes), &lines.back());
     if (arg.size() > kAuditArgumentBytes) lines.back() += "...";
@@ -47,6 +51,12 @@ std::vector<std::string> LinesWithArguments(const std::string& name, const Reque
 }
 
 }  // namespace
+
+void HideUserDataFromLog(bool hides) { hides_user_data = hides; }
+
+std::string_view LoggedUserData(std::string_view text) {
+  return hides_user_data ? kRedacted : text;
+}
 
 void AuditCommand(const Request& request, const Caller& caller, std::string_view reply) {
   const Command& command = *request.command;
@@ -58,14 +68,14 @@ void AuditCommand(const Request& request, const Caller& caller, std::string_view
   if (is_own && !(command.has(kChangesMembers) && outcome == "OK")) return;
   std::string text = ToUpper(FullName(command));
   std::ranges::replace(text, '|', ' ');
-  const LogFields fields = {{"user", std::string(is_own ? "(a node)" : caller.acl_user)},
+  const std::string_view user = is_own ? "(a node)" : LoggedUserData(caller.acl_user);
+  const LogFields fields = {{"user", std::string(user)},
                             {"address", std::string(caller.address)},
                             {"db", std::to_string(request.db)},
                             {"outcome", std::string(outcome)}};
   if (outcome != "OK" && !is_in_doubt && !MayBePartlyDone(request, reply)) {
     // Only of arguments that were accepted is it known where their secrets are.
-    return LogAudit(fmt::format("{} {} {} {}", text, outcome, caller.address, caller.acl_user),
-                    fields, text);
+    return LogAudit(fmt::format("{} {} {} {}", text, outcome, caller.address, user), fields, text);
   }
   for (std::string& line : LinesWithArguments(text, request, is_in_doubt)) {
     LogAudit({}, fields, std::move(line));
@@ -73,6 +83,7 @@ void AuditCommand(const Request& request, const Caller& caller, std::string_view
 }
 
 void AuditFailedLogin(std::string_view user, std::string_view address, std::string_view means) {
+  user = LoggedUserData(user);
   std::string text = "login by " + ToLower(means);
   // Any stranger can cause these, from as many ports as it likes.
   const std::string kind = fmt::format("{} {} {}", text, net::WithoutPort(address), user);

@@ -9,6 +9,11 @@
 
 namespace holdfast::engine {
 
+// The option hide-user-data-from-log.
+void HideUserDataFromLog(bool hides);
+// What any line of the log shows of a text that clients have chosen, or that may quote one.
+std::string_view LoggedUserData(std::string_view text);
+
 // The command has run, and answered `reply`. REQUIRES: it has kAudited.
 void AuditCommand(const Request& request, const Caller& caller, std::string_view reply);
 

@@ -293,6 +293,9 @@ Result<Config> ChangeOptions(const Config& now, std::span<const std::string_view
         options.begin() + static_cast<ptrdiff_t>(i)) {
       return Status::InvalidArgument(ConfigSetFailed(name, "duplicate parameter"));
     }
+    if (option.name == "dbfilename" && !now.enable_protected_configs) {
+      return Status::InvalidArgument(ConfigSetFailed(name, "can't set protected config"));
+    }
     // Only a new value is refused, so that what CONFIG GET * answered can be set back as a whole.
     if ((option.flags & kRuntime) == 0) {
       Config scratch = now;

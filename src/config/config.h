@@ -148,8 +148,9 @@ struct Config {
   bool protected_mode = true;
   std::string aclfile;
   std::vector<std::string> users;              // words of "user alice on …", passwords as hashes
-  std::vector<std::string> disabled_commands;  // for the default user
-  bool acl_all_channels = false;               // what users begin with
+  std::vector<std::string> disabled_commands;  // for every user
+  bool enable_protected_configs = true;
+  bool acl_all_channels = false;  // what users begin with
   int64_t acllog_max_len = 0;
 
   // Data and threads
@@ -254,6 +255,7 @@ struct Config {
   // Watching the server
   LogLevel log_level = LogLevel::kNotice;
   LogFormat log_format = LogFormat::kLegacy;
+  bool hide_user_data_from_log = false;
   std::string log_file;                // empty: standard output
   std::string pidfile;                 // empty: none
   int64_t slowlog_slower_than_us = 0;  // 0: every command; -1: none

@@ -1,7 +1,5 @@
 #include "config/config_start.h"
 
-#include <algorithm>
-
 #include "base/check.h"
 #include "base/numbers.h"
 #include "config/config_forms.h"
@@ -78,17 +76,6 @@ bool TakeAppendfsync(Config* config, std::string_view value, std::string* note) 
   return true;
 }
 
-// Any value starts a server, as in earlier releases.
-void TakeDatabases(Config* config, const Option& option, std::string_view value,
-                   std::string* note) {
-  int64_t wanted = 0;
-  if (!ParseInt64(value, &wanted)) wanted = 0;
-  config->databases = std::clamp(wanted, option.min, option.max);
-  if (config->databases == wanted) return;
-  *note = fmt::format("databases '{}' is taken as {}: there are at least {}, and at most {}", value,
-                      config->databases, option.min, option.max);
-}
-
 }  // namespace
 
 Status TakeOption(Config* config, const Option& option, std::string_view value, std::string* note) {
@@ -98,10 +85,6 @@ Status TakeOption(Config* config, const Option& option, std::string_view value, 
     if (TakeAppendfsync(config, value, note)) return Status::Ok();
     return Status::InvalidArgument(
         "argument(s) must be one of the following: always, everysec, no");
-  }
-  if (option.name == "databases") {
-    TakeDatabases(config, option, value, note);
-    return Status::Ok();
   }
   const Status status = SetOption(config, option, value);
   if (status.ok()) {

@@ -247,14 +247,18 @@ constexpr Option kOptions[] = {
      .flags = kRuntime, .field = &Config::protected_mode},
     {.section = kAccess, .name = "users", .type = OptionType::kSpecial, .default_value = "",
      .meaning = "Users as ACL LIST shows them, each beginning with the word user: a list of 'user "
-                "alice on >secret ~cache:* +@all'. They count until users are changed for the first "
-                "time; from then on the cluster remembers them.",
+                "alice on >secret ~cache:* +@all'. A start applies what has been edited "
+                "here since the last one.",
      .flags = kSecret | kHidden | kList, .field = SpecialField{SetUsers, GetUsers}},
     {.section = kAccess, .name = "disabled-commands", .type = OptionType::kSpecial,
      .default_value = "",
-     .meaning = "Commands, as in 'flushall config|set', that the default user may not run, as long "
-                "as it has no rules of its own. Other users have the rights that they are given.",
+     .meaning = "Commands, as in 'flushall config|set', that no user may run, whatever "
+                "its rules are. In a cluster they are disabled as long as any node names them.",
      .flags = kList, .field = SpecialField{SetDisabledCommands, GetDisabledCommands}},
+    {.section = kAccess, .name = "enable-protected-configs", .type = OptionType::kBool,
+     .default_value = "yes",
+     .meaning = "Whether CONFIG SET may change dbfilename. It never changes dir.",
+     .field = &Config::enable_protected_configs},
     {.section = kAccess, .name = "aclfile", .type = OptionType::kString, .default_value = "",
      .meaning = "A file of users, one a line as ACL LIST shows them, which ACL LOAD reads and ACL "
                 "SAVE writes. At the start it counts like the option users.",
@@ -273,8 +277,8 @@ constexpr Option kOptions[] = {
      .meaning = "The data directory; created when it doesn't exist.",
      .field = SpecialField{SetDir, GetDir}},
     {.section = kData, .name = "databases", .type = OptionType::kInteger, .default_value = "16",
-     .meaning = "How many databases SELECT can choose from, 16 to 32. Give all nodes the same.",
-     .min = data::kDefaultDatabases, .max = data::kLogicalDatabases, .field = &Config::databases},
+     .meaning = "How many databases SELECT can choose from, 1 to 32. Give all nodes the same.",
+     .min = 1, .max = data::kLogicalDatabases, .field = &Config::databases},
     {.section = kData, .name = "cores", .type = OptionType::kInteger, .default_value = "0",
      .unit = "threads",
      .meaning = "Threads that execute commands; 0: one for each CPU, and no more than a container "
@@ -586,7 +590,8 @@ constexpr Option kOptions[] = {
      .default_value = "",
      .meaning = "Numbers of databases, as in '1 2', or the word all, that are to be in memory only, for "
                 "caches: a failover, or the restart of a single node, empties them. One that has keys "
-                "on disk stays as it is, with a warning, until FLUSHDB MEMORY.",
+                "on disk stops the start. One that no node names any more is emptied, and durable "
+                "again.",
      .flags = kList, .field = SpecialField{SetMemoryDatabases, GetMemoryDatabases}},
     {.section = kMemory, .name = "memory-databases-policy", .type = OptionType::kEnum,
      .default_value = "same",
@@ -752,6 +757,11 @@ constexpr Option kOptions[] = {
      .default_value = "legacy",
      .meaning = "The form of the log's lines: legacy, which is plain text, logfmt or json.",
      .flags = kRuntime, .choices = kLogFormats, .field = &Config::log_format},
+    {.section = kWatching, .name = "hide-user-data-from-log", .type = OptionType::kBool,
+     .default_value = "no",
+     .meaning = "Keeps the names of users, keys and indexes, and the arguments of commands, out of "
+                "the log, including the audit log. What scripts log themselves stays.",
+     .field = &Config::hide_user_data_from_log},
     {.section = kWatching, .name = "log-file", .alias = "logfile", .type = OptionType::kString,
      .default_value = "",
      .meaning = "The file to log to, appended; empty: standard output.",

@@ -40,7 +40,9 @@ constexpr Absent kAbsent[] = {
      "cluster-slot-migration-max-archived-tasks cluster-slot-migration-sync-buffer-drain-timeout "
      "slot-migration-max-failover-repl-bytes sentinel",
      "use cluster-port and cluster-nodes, by which nodes form a cluster and elect its leader"},
-    {"min-replicas-to-write min-slaves-to-write min-replicas-max-lag min-slaves-max-lag "
+    {"min-replicas-to-write min-slaves-to-write",
+     "a write always needs a majority of the nodes: remove the line, and use a cluster", "0"},
+    {"min-replicas-max-lag min-slaves-max-lag "
      "replica-serve-stale-data slave-serve-stale-data replica-priority slave-priority "
      "replica-announce-ip slave-announce-ip replica-announce-port slave-announce-port "
      "replica-announced replica-lazy-flush slave-lazy-flush replica-ignore-maxmemory "
@@ -70,8 +72,8 @@ constexpr Absent kAbsent[] = {
      "disable-thp crash-log-enabled crash-memcheck-enabled always-show-logo set-proc-title "
      "proc-title-template locale-collate ignore-warnings use-exit-on-panic watchdog-period",
      "use the service manager"},
-    {"enable-debug-command enable-module-command enable-protected-configs",
-     "use the rights of users, see users and aclfile"},
+    {"enable-debug-command", "use disabled-commands: debug"},
+    {"enable-module-command", "nothing is needed: no module can be loaded"},
     {"loadmodule vset-force-single-threaded-execution",
      "JSON is built in, and there are no other modules"},
     {"array-slice-size array-sparse-kmax array-sparse-kmin", "there are no arrays"},
@@ -81,7 +83,6 @@ constexpr Absent kAbsent[] = {
      "only slow commands are kept, with up to 32 arguments of 128 bytes"},
     {"key-memory-histograms", "use INFO keysizes"},
     {"log-timestamp-format", "times in the log are in ISO 8601"},
-    {"hide-user-data-from-log", "nothing in the log is hidden: restrict who reads it"},
     {"availability-zone", "use zone, which also decides where the copies are"},
     {"import-mode", "keys expire and are evicted during an import, too", "no"}};
 

@@ -52,7 +52,7 @@ Connection::~Connection() {
 
 bool Connection::LoginMatters(std::string_view user_name) const {
   const engine::AclUser& anybody = *core->access().users().default_user();
-  return !anybody.LetsAnybodyIn() || !anybody.unrestricted() ||
+  return !anybody.LetsAnybodyIn() || !anybody.has_all_rights() ||
          core->config().etcd_keyspaces.contains(user_name);
 }
 

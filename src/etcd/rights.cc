@@ -27,6 +27,7 @@ bool Allows(const Call& call, std::string_view command, const data::NameRange* n
   if (bar != std::string_view::npos) {
     row = table.FindSubcommand(*row, args.emplace_back(command.substr(bar + 1)));
   }
+  if (call.user()->selectors().front().IsDisabled(*row)) return false;
   const auto allows = [&](const engine::AclSelector& selector) {
     if (!CheckCommand(selector, {row, args, 0}).allowed()) return false;
     if (names == nullptr) return true;

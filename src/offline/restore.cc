@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "base/protocol.h"
+#include "cluster/meta/reading.h"
 #include "cluster/meta/settings.h"
 #include "cluster/meta/view.h"
 #include "data/effect.h"
@@ -313,6 +314,24 @@ Status EndStore(storage::Store* store, const Restored& restored, const data::Dat
   return data::PersistEntries(store, job, /*sync=*/true, nullptr);
 }
 
+// Whether the backup tells which databases the option has put in memory (cluster/meta/named.h).
+// `meta`: the restored store of the meta group.
+bool RecordsMemoryDatabases(const backup::Manifest& manifest, storage::Store* meta) {
+  if (manifest.cluster_id == 0) {
+    constexpr std::string_view kEarlier[] = {"0.1.", "0.2.", "0.3.", "0.4.", "0.5."};
+    return std::ranges::none_of(kEarlier,
+                                [&](auto one) { return manifest.writer.starts_with(one); });
+  }
+  std::string key;
+  data::AppendMetaKey(&key, KeySlot(cluster::kVersionKey), 0, cluster::kVersionKey);
+  std::string record;
+  data::Meta unused;
+  std::string_view value;
+  uint16_t version = 0;
+  return meta->Get(key, &record).ok() && data::ParseMeta(record, &unused, &value).ok() &&
+         cluster::DecodeVersion(value, &version).ok() && version >= kProtocolWithSharedAccess;
+}
+
 }  // namespace
 
 uint64_t LeapSince(int64_t moment_ms, int64_t now_ms) {
@@ -391,6 +410,9 @@ Result<Restored> Restore(const backup::Contents& backup, const RestoreOptions& o
     if (!is_wanted[i]) continue;
     RETURN_IF_ERROR(EndStore(node.value()->stores()[i].get(), restored,
                              i == restored.partitions ? data::DatabaseMap::Initial() : map));
+  }
+  if (RecordsMemoryDatabases(manifest, node.value()->stores().back().get())) {
+    RETURN_IF_ERROR(cluster::Reading::NoteRestored(fs, options.directory));
   }
   if (!options.stays_marked) RETURN_IF_ERROR(node.value()->Finish());
   return restored;

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "config/audit.h"
 #include "config/redact.h"
 #include "data/index/indexes.h"
 #include "partition/partition.h"
@@ -228,7 +229,7 @@ void IndexUpkeep::LogPause(data::Index& index) const {
   std::string name;
   AppendQuoted(index.definition.name, &name);
   LogWarning("partition {}: the build of index {} waits, since memory is above maxmemory",
-             partition_->id(), name);
+             partition_->id(), LoggedUserData(name));
 }
 
 void IndexUpkeep::LoadColdKeys(const data::Database& database, data::Index& index) {

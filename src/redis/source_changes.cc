@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/numbers.h"
+#include "config/audit.h"
 #include "data/source_record.h"
 #include "engine/core.h"
 #include "engine/engine.h"
@@ -106,7 +107,7 @@ class Replay {
       if (fault.empty() || !data::OnlyDefinesIndex(words)) continue;
       // The stream may repeat what came with the snapshot.
       if (!fault.ends_with(" already exists"))
-        LogWarning("replicaof: {}; the keys are still followed", fault);
+        LogWarning("replicaof: {}; the keys are still followed", engine::LoggedUserData(fault));
       fault.clear();
       // The alias mustn't go on answering from its old index.
       if (words[0] == "FT.ALIASUPDATE" && words.size() > 1)

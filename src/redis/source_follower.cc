@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "config/audit.h"
 #include "config/tls_options.h"
 #include "net/address.h"
 #include "partition/partition.h"
@@ -200,7 +201,7 @@ void SourceFollower::Drop(const std::string& why, int64_t pause_ms) {
   next_attempt_ms_ = core_->clock().MonotonicMs() + pause_ms;
   if (stopped_ || !first().ready()) return;
   if (!was_connected && record_.fault == why) return;
-  LogWarning("replicaof: {}", why);
+  LogWarning("replicaof: {}", engine::LoggedUserData(why));
   record_.fault = why;
   self_->CallOn(engine_->map().first().id, *command_,
                 {"CLUSTER", "SOURCE", "DOWN", std::to_string(record_.link), why},

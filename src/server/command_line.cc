@@ -225,25 +225,19 @@ class Words {
 
 void HideRest(char* text) { std::fill(text, text + std::strlen(text), '*'); }
 
-// Hides the passwords and hashes of --user, and the new name of --rename-command. `value`: what the
-// flag's own word has behind the name, or null. The rest stays readable for --ping --pid.
-void HideInDirective(bool is_user, char* value, std::span<char*> following) {
+// Hides the passwords and hashes of --user. `value`: what the flag's own word has behind the name,
+// or null. The rest stays readable for --ping --pid.
+void HideInUser(char* value, std::span<char*> following) {
   std::vector<char*> words;
   if (value != nullptr) words.push_back(value);
   for (char* word : following) {
     if (value != nullptr || std::string_view(word).starts_with("--")) break;
     words.push_back(word);
   }
-  if (is_user) {
-    for (char* word : words) {
-      const size_t secret = std::strcspn(word, "><#!");
-      // A quote that begins before it would lose its end.
-      if (word[secret] != '\0') HideRest(word + std::min(secret, std::strcspn(word, "\"'")));
-    }
-  } else if (char* const blank = words.empty() ? nullptr : std::strchr(words[0], ' ')) {
-    HideRest(blank + 1);
-  } else if (words.size() > 1) {
-    HideRest(words[1]);
+  for (char* word : words) {
+    const size_t secret = std::strcspn(word, "><#!");
+    // A quote that begins before it would lose its end.
+    if (word[secret] != '\0') HideRest(word + std::min(secret, std::strcspn(word, "\"'")));
   }
 }
 
@@ -283,9 +277,7 @@ void HideSecrets(int argc, char** argv) {
     const size_t end = std::min(word.find_first_of(kBehindName), word.size());
     const std::string name = ToLower(word.substr(2, end - 2));
     char* const value = end < word.size() ? argv[i] + end + 1 : nullptr;
-    if (name == "user" || name == "rename-command") {
-      HideInDirective(name == "user", value, {argv + i + 1, argv + argc});
-    }
+    if (name == "user") HideInUser(value, {argv + i + 1, argv + argc});
     const Option* const option = FindWrittenOption(name);
     if (option == nullptr || (option->flags & engine::kSecret) == 0) continue;
     if (value != nullptr) {

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <bit>
 #include <cerrno>
 #include <filesystem>
 #include <string>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "cluster/meta/reading.h"
 #include "cluster/meta/users.h"
 #include "commands/table.h"
 #include "config/config_forms.h"
@@ -20,6 +22,7 @@
 #include "net/listener.h"
 #include "server/certificates.h"
 #include "server/import/first_start.h"
+#include "server/stored_databases.h"
 
 namespace holdfast::server {
 namespace {
@@ -67,10 +70,57 @@ Status CheckPlace(const std::string& option, const std::string& path, bool is_di
                        above.string());
 }
 
-Status CheckSocket(const std::string& path) {
+Status CheckSocket(const engine::Config& config, Faults* faults) {
+  const std::string& path = config.unixsocket;
+  if (path.empty()) return Status::Ok();
   const Status status = net::ParseSocketPath(path).status();
   if (!status.ok()) return Contradiction("unixsocket: " + status.message());
-  return CheckPlace("unixsocket", path, /*is_directory=*/false);
+  std::error_code error;
+  if (const fs::file_status found = fs::symlink_status(path, error); fs::exists(found)) {
+    if (fs::is_socket(found)) return Status::Ok();
+    return Contradiction("unixsocket: " + path + " is there, and is no socket");
+  }
+  const fs::path above = fs::absolute(path, error).lexically_normal().parent_path();
+  if (above / "" == (fs::absolute(config.dir, error) / "").lexically_normal()) return Status::Ok();
+  const Status place = CheckPlace("unixsocket", path, /*is_directory=*/false);
+  // A service manager makes its directories there only while the service runs.
+  if (place.ok() || !above.string().starts_with("/run/")) return place;
+  faults->Remark(place.message());
+  return Status::Ok();
+}
+
+// Whether the options fit the databases in `dir`.
+void CheckStoredDatabases(const engine::Config& config, Faults* faults) {
+  constexpr int kAttempts = 5;
+  std::error_code error;
+  if (!fs::exists(fs::path(config.dir) / "identity", error) && !error) return;
+  Result<StoredDatabases> stored = ReadStoredDatabases(config.dir);
+  for (int i = 1; i < kAttempts && !stored.ok(); ++i) stored = ReadStoredDatabases(config.dir);
+  if (!stored.ok()) {
+    return faults->Remark("the databases in " + config.dir +
+                          " aren't checked: " + stored.status().message());
+  }
+  (void)faults->Note(CheckDatabases(config, stored.value()));
+  const uint32_t on_disk =
+      config.MemoryDatabases() & stored.value().with_keys & ~stored.value().in_memory;
+  if (on_disk == 0) return;
+  (void)faults->Note(HasKeysOnDisk(static_cast<uint32_t>(std::countr_zero(on_disk))));
+}
+
+Status CheckDisabledCommands(const engine::Config& config) {
+  const engine::CommandTable& table = commands::Table();
+  for (const std::string& name : config.disabled_commands) {
+    engine::AclSelector::Commands unused;
+    if (!engine::AddCommand(table, name, &unused)) {
+      return Contradiction("disabled-commands: there is no command '" + name + "'");
+    }
+    const engine::Command* const command = table.Find(name);
+    if (command != nullptr && (command->flags & (engine::kNoAuth | engine::kPrefix)) != 0) {
+      return Contradiction("'" + name + "' can't be disabled, since every client may send it: " +
+                           "take it out of disabled-commands and rename-command");
+    }
+  }
+  return Status::Ok();
 }
 
 // Whether this machine has the addresses; any port will do.
@@ -137,16 +187,12 @@ Status CheckTogether(const engine::Config& config) {
   if (const Status lists = engine::CheckDatabaseLists(config); !lists.ok()) {
     return Contradiction(lists.message());
   }
-  if (config.all_databases_in_memory && config.etcd_port != 0) {
+  if ((config.MemoryDatabases() & 1) != 0 && config.etcd_port != 0) {
     return Contradiction(
-        "memory-databases is all, but etcd-port needs database 0 on disk: name the other databases "
+        "etcd-port needs database 0 on disk: let memory-databases name only the other databases, "
         "by their numbers");
   }
-  for (const std::string& command : config.disabled_commands) {
-    engine::AclUser user("default", /*all_channels=*/true);
-    if (user.Apply(commands::Table(), "-" + command, true) == engine::AclFault::kNone) continue;
-    return Contradiction("disabled-commands: there is no command '" + command + "'");
-  }
+  RETURN_IF_ERROR(CheckDisabledCommands(config));
   RETURN_IF_ERROR(CheckPorts(config));
   if (config.cluster_port == 0) {
     if (!config.standby_zones.empty() || !config.no_leader_zones.empty()) {
@@ -235,12 +281,12 @@ void CheckAll(const engine::Config& config, Faults* faults) {
   for (const std::string& host : config.bind) (void)faults->Note(CheckAddress(config, host));
   (void)faults->Note(ReadCertificates(config).status());
   (void)faults->Note(cluster::ReadOwnUsers(commands::Table(), config, &users));
+  (void)faults->Note(cluster::CheckRequirepass(config, users));
   (void)faults->Note(CheckPlace("dir", config.dir, /*is_directory=*/true));
   (void)faults->Note(CheckFirstStart(config).status());
   (void)faults->Note(CheckPlace("log-file", config.log_file, /*is_directory=*/false));
-  const Status socket = CheckSocket(config.unixsocket);
-  if (!config.HasClientPort()) (void)faults->Note(socket);
-  if (config.HasClientPort() && !socket.ok()) faults->Remark(socket.message());
+  (void)faults->Note(CheckSocket(config, faults));
+  CheckStoredDatabases(config, faults);
   const OwnersView view(config.dir);
   if (view.is_other()) CheckReadable(config, faults);
   RemarkOnPlaces(config, faults);

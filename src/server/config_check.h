@@ -22,9 +22,9 @@ void RemarkOnCaches(const engine::Config& config, bool is_for_redis, Faults* fau
 void RemarkOnPlaces(const engine::Config& config, Faults* faults);
 
 // For --check-config: everything about the options that a start would refuse. Reads the files that
-// they name, and changes nothing. Ports and the data directory may be in use, as by the server that
-// is to be started anew. For root it looks as the owner of `dir` does, who runs the server.
-// REQUIRES: `faults` finds all.
+// they name and the data directory, and changes nothing. Ports and the data directory may be in
+// use, as by the server that is to be started anew. For root it looks as the owner of `dir` does,
+// who runs the server. REQUIRES: `faults` finds all.
 void CheckAll(const engine::Config& config, Faults* faults);
 
 }  // namespace holdfast::server

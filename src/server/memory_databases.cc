@@ -1,36 +1,27 @@
 #include "server/memory_databases.h"
 
-#include <chrono>
-#include <future>
 #include <string>
+#include <vector>
 
 #include "base/log.h"
+#include "cluster/meta/named.h"
 #include "dispatch/internal_client.h"
 #include "engine/core.h"
 #include "engine/engine.h"
-#include "request/errors.h"
+#include "server/stored_databases.h"
 
 namespace holdfast::server {
 namespace {
 
-constexpr std::chrono::seconds kMostStartDelay{2};
-constexpr uint64_t kAskAgainMs = 100;
+constexpr uint64_t kAskAgainMs = 10;
 constexpr uint64_t kLookAgainMs = 500;
 
 void LogInMemory(const engine::Config& config, uint32_t db) {
-  constexpr std::string_view kLoss = "a restart or a failover empties it";
-  if ((config.MemoryDatabases() >> db & 1) != 0) {
-    LogNotice("database {} is in memory only: {}", db, kLoss);
-  } else {
-    LogWarning(
-        "database {} is in memory only, though memory-databases doesn't name it: {}. FLUSHDB DISK "
-        "in that database deletes its keys, and makes it durable",
-        db, kLoss);
-  }
+  LogNotice("database {} is in memory only: a restart or a failover empties it", db);
   if (db != 0 || config.etcd_port == 0) return;
   LogWarning(
-      "the etcd port doesn't work while database 0 is in memory only: take 0 out of "
-      "memory-databases, and send FLUSHDB DISK in that database");
+      "the etcd port doesn't work while database 0 is in memory only: send FLUSHDB DISK in that "
+      "database");
 }
 
 // A node learns the modes from the log, which it may get long after its start. So this goes on for
@@ -53,37 +44,45 @@ void LogDatabasesInMemory(engine::Core* core, uint32_t logged) {
   core->RunAfter(kLookAgainMs, [core, in_memory] { LogDatabasesInMemory(core, in_memory); });
 }
 
-engine::Task<> PutInMemory(engine::Core& core, uint32_t db) {
+// Of these databases, the ones in which a leader finds a key.
+engine::Task<uint32_t> ThoseWithKeys(engine::Core& core, uint32_t databases) {
   engine::InternalClient client(&core);
-  client.db = db;
-  while (true) {
-    const resp::Reply reply = co_await client.Ask({"FLUSHDB", "MEMORY", "IFEMPTY"});
-    if (!reply.is_error()) co_return;
-    if (!engine::SaysUndone(reply.string) && !engine::SaysInDoubt(reply.string)) {
-      co_return LogWarning("memory-databases: database {} stays on disk: {}", db, reply.string);
-    }
-    co_await engine::Sleep(core, kAskAgainMs);
+  const std::vector<std::string> request = {"RANDOMKEY"};
+  uint32_t with_keys = 0;
+  for (client.db = 0; client.db < data::kLogicalDatabases; ++client.db) {
+    if ((databases >> client.db & 1) == 0) continue;
+    const resp::Reply reply = co_await client.Ask(request);
+    if (reply.is_error()) break;  // FLUSHDB will wait for leaders, and find the keys
+    if (!reply.is_null()) with_keys |= 1u << client.db;
   }
+  co_return with_keys;
 }
 
-engine::Task<> PutAllInMemory(engine::Core& core, std::promise<void> done) {
-  const uint32_t wanted = core.config().MemoryDatabases();
+engine::Task<Status> PutInMemory(engine::Core& core, uint32_t databases) {
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    if ((wanted >> db & 1) != 0) co_await PutInMemory(core, db);
+    if ((databases >> db & 1) == 0) continue;
+    const Status status = co_await cluster::FlushDatabase(core, db, "MEMORY", "IFEMPTY");
+    if (status.ok()) continue;
+    if (status.message().contains("has keys on disk")) co_return HasKeysOnDisk(db);
+    co_return Status::InvalidArgument(fmt::format(
+        "memory-databases names database {}, which can't be in memory: {}", db, status.message()));
   }
-  LogDatabasesInMemory(&core, /*logged=*/0);
-  done.set_value();
+  co_return Status::Ok();
 }
 
 }  // namespace
 
-void AskForMemoryDatabases(engine::Core* core) {
-  std::promise<void> done;
-  const std::future<void> answered = done.get_future();
-  core->PostFromAnyThread([core, done = std::move(done)]() mutable {
-    core->Spawn(PutAllInMemory(*core, std::move(done)));
-  });
-  answered.wait_for(kMostStartDelay);
+engine::Task<Status> ApplyMemoryDatabases(engine::Core& core, cluster::Named* named) {
+  while (core.access().doubts_users()) co_await engine::Sleep(core, kAskAgainMs);
+  const uint32_t wanted = core.config().MemoryDatabases();
+  // Without its record, a database would seem to be in memory by a client's choice.
+  Status status = co_await named->Begin();
+  // These come first, so that a start which is refused has put none in memory.
+  const uint32_t with_keys = co_await ThoseWithKeys(core, wanted);
+  if (status.ok()) status = co_await PutInMemory(core, with_keys);
+  if (status.ok()) status = co_await PutInMemory(core, wanted & ~with_keys);
+  if (status.ok()) LogDatabasesInMemory(&core, /*logged=*/0);
+  co_return status;
 }
 
 }  // namespace holdfast::server

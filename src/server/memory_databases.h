@@ -1,16 +1,19 @@
 // The option memory-databases: at its start a node sends FLUSHDB MEMORY IFEMPTY to each database
-// that it names, which never deletes a key. The mode outlasts the option, so the log also says
-// which databases are in memory, at each start and when that changes.
+// that it names, which never deletes a key, and records that it names them (cluster/meta/named.h).
+// The log says which databases are in memory, at each start and when that changes.
 #pragma once
 
-namespace holdfast::engine {
-class Core;
+#include "base/status.h"
+#include "engine/task.h"
+
+namespace holdfast::cluster {
+class Named;
 }
 
 namespace holdfast::server {
 
-// Returns when all are answered, or after two seconds. Then it goes on asking until the partitions
-// have leaders. A refusal is a warning in the log. REQUIRES: the core runs, on another thread.
-void AskForMemoryDatabases(engine::Core* core);
+// Ends when the databases are as the configuration says, which takes leaders. The error says what
+// to change. On core 0.
+engine::Task<Status> ApplyMemoryDatabases(engine::Core& core, cluster::Named* named);
 
 }  // namespace holdfast::server

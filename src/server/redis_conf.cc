@@ -12,6 +12,7 @@
 #include "base/numbers.h"
 #include "base/text_file.h"
 #include "commands/table.h"
+#include "config/config_forms.h"
 #include "config/config_start.h"
 #include "config/option_names.h"
 #include "server/config_file.h"
@@ -20,6 +21,7 @@ namespace holdfast::server {
 namespace {
 
 constexpr int kMaxIncludes = 16;  // one within the other
+constexpr std::string_view kDebugDirective = "enable-debug-command";
 constexpr std::string_view kAroundWords = " \t\r";
 
 std::string_view Trim(std::string_view line) {
@@ -70,6 +72,7 @@ class RedisConf {
 
   // Behind the last line: what several lines say together.
   Status Finish(const std::string& file) {
+    if (!denies_debug_at_.empty()) RETURN_IF_ERROR(Disable("debug", denies_debug_at_));
     for (const auto& [name, said] : collected_) {
       const std::string value = Join({Join(KeptOf(name)), said.value});
       RETURN_IF_ERROR(faults_->Note(Set(said.where, *engine::FindOption(name), value)));
@@ -112,6 +115,7 @@ class RedisConf {
       return Collect("users", "user " + Join(words), where);
     }
     if (name == "rename-command") return Rename(words, where);
+    if (name == kDebugDirective) return EnableDebug(Join(words), where);
     const engine::Option* const option = engine::FindOption(name);
     if (option == nullptr) {
       if (!engine::InsteadOf(name).empty()) return TakeAbsent(name, Join(words), where);
@@ -150,18 +154,38 @@ class RedisConf {
     return Status::Ok();
   }
 
-  // Who has renamed a command doesn't want others to run it. It gets no other name.
   Status Rename(const std::vector<std::string>& words, const std::string& where) {
     if (words.size() != 2) {
       return Status::InvalidArgument(where + ": 'rename-command' needs a command and its new name");
     }
     if (commands::Table().Find(words[0]) == nullptr) return Status::Ok();
-    if (!words[1].empty()) {
-      faults_->Remark(where + ": commands have no second names, so the default user can't run " +
-                      words[0] + " at all. Give the right to a user of its own");
+    if (words[1].empty()) return Disable(ToLower(words[0]), where);
+    return Status::InvalidArgument(
+        fmt::format("{0}: commands have no second names. To take {1} from everybody, rename it to "
+                    "\"\". To keep "
+                    "it for some, remove this, and give the other users the rule -{1}",
+                    where, ToLower(words[0])));
+  }
+
+  Status EnableDebug(const std::string& value, const std::string& where) {
+    bool is_enabled = false;
+    if (!engine::ReadYesNo(value, &is_enabled)) {
+      return Status::InvalidArgument(
+          where + ": 'enable-debug-command' can only be 'yes' or 'no'. To keep DEBUG for some, " +
+          "give the other users the rule -debug");
     }
-    renamed_.insert(ToLower(words[0]));
-    return Collect("disabled-commands", words[0], where);
+    // A flag overrides the file.
+    if (faults_->Given(kDebugDirective) == "no" && denies_debug_at_.empty()) {
+      std::erase(config_->disabled_commands, "debug");
+    }
+    faults_->NoteGiven(kDebugDirective, is_enabled ? "yes" : "no");
+    denies_debug_at_ = is_enabled ? "" : where;
+    return Status::Ok();
+  }
+
+  Status Disable(const std::string& command, const std::string& where) {
+    if (!renamed_.insert(command).second) return Status::Ok();
+    return Collect("disabled-commands", command, where);
   }
 
   // The words of an option's earlier value that stay. A flag --user or --rename-command adds to
@@ -227,6 +251,7 @@ class RedisConf {
   std::set<std::string> named_;
   std::set<std::string> users_;    // that lines have defined
   std::set<std::string> renamed_;  // commands, in lower case
+  std::string denies_debug_at_;    // where enable-debug-command is no; empty: nowhere
 };
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "base/log.h"
+#include "cluster/meta/reading.h"
 #include "cluster/meta/users.h"
 #include "commands/table.h"
 #include "server/certificates.h"
@@ -13,20 +14,24 @@
 
 namespace holdfast::server {
 
+Result<LoadedConfig> LoadConfigAgain(const std::vector<std::string>& arguments) {
+  std::vector<const char*> argv;
+  argv.reserve(arguments.size());
+  for (const std::string& argument : arguments) argv.push_back(argument.c_str());
+  return LoadConfig(static_cast<int>(argv.size()), argv.data(), environ);
+}
+
 Status CheckRestart(const std::vector<std::string>& arguments, const std::string& config_file) {
   if (std::error_code error;
       !config_file.empty() && !std::filesystem::is_regular_file(config_file, error)) {
     return Status::InvalidArgument(config_file + " can't be read again");
   }
-  std::vector<const char*> argv;
-  argv.reserve(arguments.size());
-  for (const std::string& argument : arguments) argv.push_back(argument.c_str());
-  const Result<LoadedConfig> loaded =
-      LoadConfig(static_cast<int>(argv.size()), argv.data(), environ);
+  const Result<LoadedConfig> loaded = LoadConfigAgain(arguments);
   RETURN_IF_ERROR(loaded.status());
   RETURN_IF_ERROR(ReadCertificates(loaded.value().config).status());
   cluster::UserMap users;
-  return cluster::ReadOwnUsers(commands::Table(), loaded.value().config, &users);
+  RETURN_IF_ERROR(cluster::ReadOwnUsers(commands::Table(), loaded.value().config, &users));
+  return cluster::CheckRequirepass(loaded.value().config, users);
 }
 
 Status Restart(std::vector<std::string> arguments) {

@@ -5,8 +5,12 @@
 #include <vector>
 
 #include "base/status.h"
+#include "server/config_loader.h"
 
 namespace holdfast::server {
+
+// The options that a start with these arguments would have now.
+Result<LoadedConfig> LoadConfigAgain(const std::vector<std::string>& arguments);
 
 // Whether a new start would find a valid configuration. It may have been edited, or have come
 // through a pipe. `config_file`: empty without one. Blocks.

@@ -22,6 +22,7 @@
 #include "base/rng.h"
 #include "cluster/members/bootstrap.h"
 #include "commands/table.h"
+#include "config/audit.h"
 #include "config/memory_budget.h"
 #include "engine/version.h"
 #include "http/ask.h"
@@ -31,7 +32,6 @@
 #include "server/certificates.h"
 #include "server/config_check.h"
 #include "server/import/first_start.h"
-#include "server/memory_databases.h"
 #include "server/restart.h"
 #include "server/service_manager.h"
 
@@ -45,14 +45,10 @@ constexpr int64_t kLetGoMs = 1000;
 // How the names of the options begin that say when keys are evicted, and which.
 constexpr std::string_view kEvictionOptions[] = {"maxmemory", "memory-databases", "cache-"};
 
-constexpr int64_t kLearnUsersMs = 2000;
 constexpr uint64_t kAwaitTickMs = 20;
 constexpr uint64_t kSecondMs = 1000;
 // After so many times shutdown-timeout the process ends, whatever it waits for.
 constexpr int64_t kMostTimeouts = 3;
-
-// Whoever has systemd start the nodes one after the other would wait for ever for the first one.
-void TellThatOthersAreMissing() { TellServiceManager("READY=1\nSTATUS=Waits for other nodes"); }
 
 cluster::Cluster::ScriptEvents ScriptEventsOf(script::Sharing* sharing) {
   return {.on_link_up = [sharing] { sharing->OnLinkUp(); },
@@ -97,6 +93,7 @@ Server::~Server() {
 Status Server::Start() {
   const engine::Config& config = loaded_.config;
   SetLogFormat(config.log_format);
+  engine::HideUserDataFromLog(config.hide_user_data_from_log);
   RETURN_IF_ERROR(OpenLog(config.log_level, config.log_file));
   for (const std::string& remark : loaded_.remarks) LogWarning("{}", remark);
   RETURN_IF_ERROR(CheckTogether(config));
@@ -107,6 +104,7 @@ Status Server::Start() {
   tls_.Set(std::move(certificates).value());
   cluster::UserMap own_users;
   RETURN_IF_ERROR(cluster::ReadOwnUsers(commands::Table(), config, &own_users));
+  RETURN_IF_ERROR(cluster::CheckRequirepass(config, own_users));
   RETURN_IF_ERROR(BindCluster(config));
   RETURN_IF_ERROR(OpenSite(config));
   LogNotice("holdfast {} starts, pid {}", engine::kVersion, getpid());
@@ -146,51 +144,40 @@ Status Server::Start() {
     cluster_->Listen(std::move(cluster_socket_));
   }
   MakeServices(std::move(own_users));
+  const uint32_t stored_in_memory = engine_->DatabasesInMemory();
   engine_->Start();
   sides_.resize(engine_->cores());
   OnEveryCore([this](engine::Core& core, CoreSide& side) {
     side.sessions = std::make_unique<SessionList>(&core, sides_[0].sessions.get());
     if (core.config().etcd_port != 0) side.etcd = std::make_unique<etcd::Port>(&core);
   });
-  LearnUsers();
+  RETURN_IF_ERROR(CheckLoadedDatabases(stored_in_memory));
+  RETURN_IF_ERROR(LearnUsers());
   RETURN_IF_ERROR(AwaitFounders());
-  AskForMemoryDatabases(&engine_->core(0));
+  RETURN_IF_ERROR(AskForMemoryDatabases());
+  return AdmitClients(std::move(doors).value());
+}
+
+Status Server::AdmitClients(std::vector<BoundDoor> doors) {
+  const engine::Config& config = loaded_.config;
   // Up to here these signals end the process at once. Once clients are served, it ends cleanly.
   for (const int signo : {SIGTERM, SIGINT}) {
     signals_.emplace_back(&loop_, signo, [this] { RequestShutdown(); });
   }
-  for (BoundDoor& door : doors.value()) {
+  for (BoundDoor& door : doors) {
     RETURN_IF_ERROR(door.binding.Listen(static_cast<int>(config.tcp_backlog)));
   }
   std::vector<Door> open;
-  for (const BoundDoor& door : doors.value()) open.push_back(door.door);
-  OpenDoors(std::move(doors).value());
-  RETURN_IF_ERROR(OpenSocketFile(config));
+  for (const BoundDoor& door : doors) open.push_back(door.door);
+  ASSIGN_OR_RETURN(net::Socket socket_file, ListenOnSocketFile(config));
+  OpenDoors(std::move(doors));
+  OpenSocketFile(config, std::move(socket_file));
   TellOfDoors(config, open);
   if (site_ != nullptr) site_->Open(engine_.get());
-  WarnOfSurroundings();
+  engine_->core(0).PostFromAnyThread([this] { WarnOfMemoryLimit(engine_->core(0)); });
   engine_->core(0).PostFromAnyThread([this] { repairer_->AllowRestart(); });
   TellServiceManager("READY=1\nSTATUS=Serves clients");
   return Status::Ok();
-}
-
-void Server::WarnOfSurroundings() {
-  TellOfHiddenKeys();
-  engine_->core(0).PostFromAnyThread([this] { WarnOfMemoryLimit(engine_->core(0)); });
-}
-
-void Server::TellOfHiddenKeys() {
-  uint32_t needed = 0;
-  OnEveryCore([&needed](engine::Core& core, CoreSide&) {
-    for (const auto& partition : core.partitions()) {
-      for (uint32_t db = needed; db < data::kLogicalDatabases; ++db) {
-        if (partition->keyspace().Logical(db)->table.size() > 0) needed = db + 1;
-      }
-    }
-  });
-  if (needed <= loaded_.config.databases) return;
-  LogWarning("database {} has keys, which clients can't reach: set databases to {}", needed - 1,
-             needed);
 }
 
 void Server::MakeServices(cluster::UserMap own_users) {
@@ -203,6 +190,10 @@ void Server::MakeServices(cluster::UserMap own_users) {
   users_ = std::make_unique<cluster::Users>(engine_.get(), std::move(own_users),
                                             cluster_ == nullptr ? nullptr : &cluster_->settings());
   services_.users = users_.get();
+  own_files_ = std::make_unique<cluster::OwnFiles>(engine_.get(), loaded_.config, users_.get(),
+                                                   cluster_.get());
+  services_.own_files = own_files_.get();
+  named_ = std::make_unique<cluster::Named>(engine_.get(), loaded_.config, cluster_.get());
   engine_->counters().functions_in_log =
       cluster::UnappliedRevision(engine_->meta(), script::kLibraryPrefix);
   engine_->counters().maxmemory_in_log =
@@ -280,7 +271,11 @@ Status Server::RewriteConfig(const engine::Config& present) {
   // What is in force follows from the data directory. The file keeps what it says.
   config.partitions = loaded_.config.partitions;
   config.durability = loaded_.config.durability;
-  return RewriteFile(loaded_.file, config);
+  RETURN_IF_ERROR(RewriteFile(loaded_.file, config));
+  // Flags and variables will still win over the file.
+  const Result<LoadedConfig> next = LoadConfigAgain(arguments_);
+  if (next.ok()) own_files_->NoteOptions(next.value().config);
+  return Status::Ok();
 }
 
 void Server::Reload() {
@@ -468,42 +463,6 @@ void Server::OnEveryCore(const std::function<void(engine::Core&, CoreSide&)>& wo
   }
 }
 
-void Server::LearnUsers() {
-  const auto learned = std::make_shared<std::promise<void>>();
-  std::future<void> known = learned->get_future();
-  // A node must wait that knows no passwords at all, or some that it has seen replaced. Any other
-  // may go on: without the other nodes it can't serve anything that needs them.
-  const bool may_go_on = users_->began_with_last();
-  const auto went_on = std::make_shared<std::atomic<bool>>(false);
-  OnEveryCore([](engine::Core& core, CoreSide&) { core.access().DoubtUsers(); });
-  engine_->core(0).PostFromAnyThread([this, learned, went_on] {
-    users_->CatchUp([this, learned, went_on](bool changed) {
-      engine_->counters().functions_in_log = 0;
-      engine_->counters().maxmemory_in_log = false;
-      // Clients that were let in meanwhile would stay logged in, by whatever password.
-      const bool were_old = changed && *went_on;
-      engine_->Gather<char>(
-          engine_->core(0),
-          [were_old](engine::Core& core) {
-            core.access().EndDoubt(were_old);
-            return '\0';
-          },
-          [learned](const std::vector<char>&) { learned->set_value(); });
-    });
-  });
-  const std::chrono::milliseconds wait(kLearnUsersMs);
-  if (known.wait_for(wait) != std::future_status::timeout) return;
-  if (may_go_on && !users_->has_heard_leader()) {
-    *went_on = true;
-    LogWarning("nobody leads the cluster: users are those that this node knew last");
-    return;
-  }
-  LogWarning("{}clients have to wait until this node knows the users",
-             users_->has_heard_leader() || cluster_ == nullptr ? "" : "nobody leads the cluster: ");
-  TellThatOthersAreMissing();
-  known.wait();
-}
-
 // Hands leadership to other nodes before this one stops serving, so that no request waits for an
 // election. Gives up a while after keys in memory were last being copied: the others then elect
 // leaders by their timeouts.
@@ -570,6 +529,7 @@ bool Server::StopEngine() {
       log_archive_->Stop();
       reshaper_->Stop();
       users_->Stop();
+      named_->Stop();
     }
     if (cluster_ != nullptr) cluster_->Stop(core);
   });
@@ -596,6 +556,8 @@ void Server::DestroyEngine() {
   follower_.reset();
   reshaper_.reset();
   repairer_.reset();
+  named_.reset();
+  own_files_.reset();
   users_.reset();
   cluster_.reset();
   scripting_.reset();
@@ -612,7 +574,7 @@ int Server::Run() {
     if (in_use != nullptr && watch.IsReloadDue(*in_use))
       RenewCertificates(RenewalCause::kChangedFiles);
   });
-  loop_.Run();
+  if (!is_refused_) loop_.Run();
   watch_timer.Stop();
   // The next signal ends the process at once, but for SIGHUP, which is the first in the list:
   // whoever moves logs away doesn't mean to end anything.
@@ -633,7 +595,7 @@ int Server::Run() {
   if (!loaded_.config.pidfile.empty()) ::unlink(loaded_.config.pidfile.c_str());
   LogNotice("bye");
   FlushLog();
-  return answered_all && goal_ == Goal::kStop ? 0 : 1;
+  return answered_all && goal_ == Goal::kStop && !is_refused_ ? 0 : 1;
 }
 
 }  // namespace holdfast::server

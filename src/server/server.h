@@ -17,6 +17,8 @@
 #include "backup/log_archive.h"
 #include "base/status.h"
 #include "cluster/cluster.h"
+#include "cluster/meta/named.h"
+#include "cluster/meta/own_files.h"
 #include "cluster/meta/users.h"
 #include "cluster/repair/repairer.h"
 #include "cluster/split/reshaper.h"
@@ -80,12 +82,11 @@ class Server final : private commands::Process {
   Status TryDoors(const engine::Config& config) const;
   // Has the cores accept at these doors. Only while no client can change them.
   void OpenDoors(std::vector<BoundDoor> doors);
-  // Has core 0 accept at the Unix socket, if there is to be one.
-  Status OpenSocketFile(const engine::Config& config);
-  // Warns of keys that no client can select.
-  void TellOfHiddenKeys();
-  // That, and whatever else in the directory or the container doesn't fit the options.
-  void WarnOfSurroundings();
+  // Makes the Unix socket, if there is to be one, and has core 0 accept there.
+  static Result<net::Socket> ListenOnSocketFile(const engine::Config& config);
+  void OpenSocketFile(const engine::Config& config, net::Socket socket);
+  // The last step of the start.
+  Status AdmitClients(std::vector<BoundDoor> doors);
   // Says in the log which doors of `config` are open, and which are left out.
   static void TellOfDoors(const engine::Config& config, const std::vector<Door>& open);
   // Has a core accept on a door's socket.
@@ -100,8 +101,18 @@ class Server final : private commands::Process {
   bool StopEngine();
   // Destroys the services and the engine, as far as they were made. The cores must not run.
   void DestroyEngine();
-  // Waits until the users of the cluster are known here; except on a new node, only for a while.
-  void LearnUsers();
+  // ---- server_stored.cc
+  // Refuses options that don't fit the databases. `stored_in_memory`: those that were in memory
+  // before the cores began to run.
+  Status CheckLoadedDatabases(uint32_t stored_in_memory);
+  // Waits until the users of the cluster are known here, and have the edits of this node's files.
+  // A node that is neither new nor has such edits waits only for a while.
+  Status LearnUsers();
+  // Waits until memory-databases is in force; in a cluster only for a while.
+  Status AskForMemoryDatabases();
+  // Ends a server whose start has turned out to be wrong after it went on. Any thread.
+  void RefuseLate(const Status& why);
+
   // ---- commands::Process
   void RequestShutdown() override;
   Status ChangeListeners(engine::Core& core, const engine::Config& config) override;
@@ -150,9 +161,12 @@ class Server final : private commands::Process {
   commands::Services services_{this};
   enum class Goal : uint8_t { kServe, kRestart, kStop };
   std::atomic<Goal> goal_{Goal::kServe};
+  std::atomic<bool> is_refused_{false};  // see RefuseLate
   std::unique_ptr<engine::Engine> engine_;
   std::unique_ptr<script::Scripting> scripting_;
   std::unique_ptr<cluster::Users> users_;
+  std::unique_ptr<cluster::OwnFiles> own_files_;
+  std::unique_ptr<cluster::Named> named_;
   std::unique_ptr<cluster::Reshaper> reshaper_;
   std::unique_ptr<cluster::Repairer> repairer_;
   std::unique_ptr<redis::SourceFollower> follower_;

@@ -78,23 +78,21 @@ Status Server::TryDoors(const engine::Config& config) const {
   return Status::Ok();
 }
 
-Status Server::OpenSocketFile(const engine::Config& config) {
-  if (config.unixsocket.empty()) return Status::Ok();
+Result<net::Socket> Server::ListenOnSocketFile(const engine::Config& config) {
+  if (config.unixsocket.empty()) return net::Socket();
   Result<net::Socket> socket = net::ListenOnFile(config.unixsocket, config.unixsocket_mode,
                                                  static_cast<int>(config.tcp_backlog));
-  if (!socket.ok()) {
-    const std::string why = "unixsocket: " + socket.status().message();
-    if (!config.HasClientPort()) return Status::IoError(why);
-    // Earlier releases start with such a configuration.
-    LogWarning("{}. Clients can connect by TCP only", why);
-    return Status::Ok();
-  }
-  services_.has_socket_file = true;
+  if (socket.ok()) return socket;
+  return Status::IoError("unixsocket: " + socket.status().message() +
+                         ". Give it another path, or leave the option out");
+}
+
+void Server::OpenSocketFile(const engine::Config& config, net::Socket socket) {
+  if (!socket) return;
   OnEveryCore([&](engine::Core& core, CoreSide&) {
-    if (core.number() == 0) OpenDoor(0, {config.unixsocket}, std::move(socket).value());
+    if (core.number() == 0) OpenDoor(0, {config.unixsocket}, std::move(socket));
   });
   LogNotice("ready to accept connections on {}", config.unixsocket);
-  return Status::Ok();
 }
 
 void Server::TellOfDoors(const engine::Config& config, const std::vector<Door>& open) {

@@ -5,7 +5,7 @@
 import subprocess
 
 from backups import restore, take
-from harness import BINARY, Server, clean_environment, equal, main, temp_dir, test, wait_for
+from harness import BINARY, Server, clean_environment, equal, main, refused_start, temp_dir, test, wait_for
 from nodes import cluster, spread_leaders
 from redis_servers import Redis, follow, import_data
 from shapes import settled
@@ -33,18 +33,16 @@ def copy(source: Server, target: Server, code: int = 0) -> str:
 
 
 @test
-def there_are_16_to_32():
-    for wanted, count in ((1, 16), (20, 20), (256, 32)):
-        server = Server(databases=wanted)
-        with server.client() as c:
-            equal((c.config("databases"), c("SELECT", count - 1), f"is taken as {count}" in server.log_text()), (str(count), "OK", wanted != count))
+def there_are_1_to_32():
+    for count in (1, 20, 32):
+        with Server(databases=count).client() as c:
+            equal((c.config("databases"), c("SELECT", count - 1)), (str(count), "OK"))
             assert "immutable" in c.error("CONFIG", "SET", "databases", 17)
             for request in (("SELECT",), ("MOVE", "k"), ("COPY", "k", "l", "DB"), ("SWAPDB", 0), ("EVAL", "redis.call('SELECT', ARGV[1])", 0)):
                 assert "out of range" in c.error(*request, count)
             c.pipeline([("MULTI",), ("SELECT", count), ("SET", "k", 1), ("EXEC",)])
             equal(c("GET", "k"), b"1")
-    server.restart(databases=16)
-    wait_for("a warning", lambda: "set databases to 32" in server.log_text())
+    assert "between 1 and 32" in refused_start(["--databases", "256"])
 
 
 @test

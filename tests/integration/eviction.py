@@ -94,29 +94,21 @@ def the_cache_has_a_policy_of_its_own():
 
 
 @test
-def the_option_never_empties_a_database():
-    server = Server(partitions=2, cores=2)
-    with server.client(db=2) as c:
-        c("SET", key_of(1, 2), "durable")
-    server.restart(memory_databases="1 2")
-    equal(in_memory(server), "1")
-    assert "database 2 stays on disk" in server.log_text() and "FLUSHDB MEMORY" in server.log_text()
-    equal(server.client(db=2)("GET", key_of(1, 2)), b"durable")
-    equal(server.client().config("memory-databases"), "1")
+def the_option_names_databases_that_exist():
     assert "from 0 to 15" in refused_start(["--memory-databases", "16"])
+    assert "etcd-port needs database 0" in refused_start(["--memory-databases", "0 2", "--etcd-port", str(ports.take())])
 
 
 @test
 def each_start_says_which_databases_are_in_memory():
     server = Server(start=False)
-    server.start(memory_databases="0 2", etcd_port=ports.take())
+    server.start(memory_databases="2", etcd_port=ports.take())
+    server.client()("FLUSHDB", "MEMORY")
     for text in ("database 0 is in memory only: ", "database 2 is in memory only: ", "the etcd port doesn't work"):
         wait_for(text, lambda text=text: text in server.log_text())
-    assert "doesn't name it" not in server.log_text()
     server.kill()
     server.start(memory_databases="2")
-    wait_for("a warning", lambda: "database 0 is in memory only, though memory-databases doesn't name it" in server.log_text())
-    assert "FLUSHDB DISK in that database deletes" in server.log_text()
+    wait_for("a notice", lambda: server.log_text().count("database 0 is in memory only: a restart") == 2)
     with server.client() as c:
         equal(c.config("memory-databases"), "0 2")
         c("FLUSHDB", "DISK")

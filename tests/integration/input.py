@@ -85,7 +85,7 @@ def an_empty_file_means_the_defaults():
 @test
 def what_a_redis_conf_has_renamed_stays_out_of_reach():
     file = temp_dir() / "redis.conf"
-    file.write_text('save ""\nrename-command FLUSHALL ""\nrename-command FLUSHDB ""\nrename-command CONFIG hidden\nrename-command X y\n')
+    file.write_text('save ""\nrename-command FLUSHALL ""\nrename-command FLUSHDB ""\nrename-command X y\n')
     server = Server(start=False, config=file, requirepass="first", login={"password": "first"}).start()
     refused = "NOPERM User default has no permissions to run the 'flushall' command"
     with server.client() as c:
@@ -94,13 +94,13 @@ def what_a_redis_conf_has_renamed_stays_out_of_reach():
         equal(c.error("EVAL", "return redis.call('FLUSHALL')", 0)[:3], "ERR")
         equal(c("ACL", "SETUSER", "admin", "on", ">admin", "+@all", "~*", "&*"), "OK")
         with server.client(user="admin", password="admin") as admin:
-            equal(admin("CONFIG", "GET", "disabled-commands"), [b"disabled-commands", b"flushall flushdb config"])
+            equal(admin("CONFIG", "GET", "disabled-commands"), [b"disabled-commands", b"flushall flushdb"])
             # Another password is no reason for other rights.
             equal(admin("CONFIG", "SET", "requirepass", "second"), "OK")
             with server.client(password="second") as again:
                 equal(again.error("FLUSHALL"), refused)
+            equal(admin.error("FLUSHALL"), refused.replace("default", "admin"))
             equal(admin("DBSIZE"), 1)
-            equal(admin("FLUSHALL"), "OK")
     code, lines = check("--disabled-commands", "flushall nosuch")
     assert code == 1 and "there is no command 'nosuch'" in lines[-1], lines
 
@@ -226,15 +226,13 @@ def an_aclfile_that_was_edited():
     equal(lines_with(server, "ACL LOAD"), [])
     path.write_text(path.read_text() + "user carol on nopass ~* +get\n")
     server.restart()
-    warnings = lines_with(server, "ACL LOAD")
-    equal(len(warnings), 1, server.log_text())
-    assert str(path) in warnings[0], warnings
+    equal(lines_with(server, "ACL LOAD"), [])
     with server.client() as c:
-        assert c.error("AUTH", "carol", "x").startswith("WRONGPASS")
-        equal(c("ACL", "LOAD"), "OK")
         equal(c("AUTH", "carol", "x"), "OK")
+    server.client()("ACL", "DELUSER", "bob")
     server.restart()
-    equal(len(lines_with(server, "ACL LOAD puts")), 1)
+    (warning,) = lines_with(server, "ACL LOAD puts")
+    assert str(path) in warning, warning
     path.write_bytes(alice.encode("utf-16"))
     with server.client() as c:
         assert "Save it as UTF-8" in c.error("ACL", "LOAD")

@@ -166,7 +166,7 @@ def flags_add_users_and_renamed_commands_to_those_of_the_file():
     file = written("user alice on >first ~* +@all", "user bob on >old ~* +@all", 'rename-command FLUSHALL ""')
     server = Server(start=False, config=file)
     flags = ["--user", "bob", "on", ">secret-1", "~*", "+@all", "-set", "--user carol on '>secret 2' +ping"]
-    flags += ["--rename-command", "FLUSHDB", "secret-3", "--rename-command KEYS secret-4", "--primaryauth secret-5"]
+    flags += ["--rename-command", "FLUSHDB", "", "--rename-command KEYS ''", "--primaryauth secret-5"]
     words = server.command() + flags
     server.command = lambda **_: words
     server.start()

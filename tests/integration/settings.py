@@ -88,7 +88,7 @@ def settings_survive_restarts_and_win_over_flags():
 
 
 @test
-def a_password_that_is_changed_in_the_file_alone():
+def a_password_of_a_client_wins_over_a_file_that_is_as_it_was():
     server = node(requirepass="old")
     with server.client() as c:
         equal(c("AUTH", "old"), "OK")
@@ -105,6 +105,9 @@ def each_node_goes_by_its_own_options_again():
     nodes = cluster(3, maxmemory="100mb")
     with nodes[0].client() as c:
         equal(c("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-samples", "9"), "OK")
+    nodes[2].restart(maxmemory="200mb")
+    equal([value(each, "maxmemory") for each in nodes], [str(200 << 20)] * 3, "after an edit")
+    nodes[0].client()("CONFIG", "SET", "maxmemory", "1gb")
     nodes[2].restart(maxmemory="200mb")
     wait_for("the node is back", lambda: voters(nodes[2], 3))
     assert "CONFIG FORGET maxmemory lets" in nodes[2].log_text()
@@ -150,11 +153,12 @@ def a_leaked_password_gives_way_to_that_of_the_files():
     with nodes[0].client() as c:
         equal(c("CONFIG", "SET", "requirepass", "leaked"), "OK")
     for each in nodes:
-        each.login["password"] = "leaked"
-    for each in nodes:
-        each.restart(requirepass="new")
+        each.login["password"] = "new"
         each.options["requirepass"] = "new"
+        each.restart()
         wait_for("the node is back", lambda each=each: voters(each, 3))
+    nodes[0].client()("CONFIG", "SET", "requirepass", "leaked")
+    nodes[1].login = {"password": "leaked"}
     with nodes[1].client() as c:
         equal(c("ACL", "SETUSER", "default", "-flushall"), "OK")
         assert "rules of its own" in str(c.error("CONFIG", "FORGET", "requirepass"))

@@ -49,17 +49,15 @@ def clients_are_local_and_the_file_comes_and_goes():
 
 
 @test
-def a_socket_that_cant_be_made_is_a_warning_beside_a_port():
+def a_socket_that_cant_be_made_stops_the_start():
     owner, file = SocketServer(), temp_dir() / "file"
     file.write_text("stays")
     for path, cause in ((temp_dir() / "no/socket", "No such file"), (file, "is taken"), (owner.path, "is taken"), (temp_dir() / ("x" * 120), "too long")):
-        server = Server(unixsocket=path)
-        assert b"name=unix" not in server.client()("INFO", "server")
-        equal(server.terminate(), 0)
-        assert cause in server.log_text() and "by TCP only" in server.log_text(), server.log_text()
-        equal(run("--check-config", "--unixsocket", path)[0], 0)
-        code, said = run("--port", 0, "--unixsocket", path, "--dir", temp_dir())
-        assert code == 1 and cause in said, said
+        for port in (0, ports.take()):
+            code, said = run("--port", port, "--unixsocket", path, "--dir", temp_dir())
+            assert code == 1 and cause in said, said
+        # The server that is to be started anew may listen there.
+        equal(run("--check-config", "--unixsocket", path)[0], 0 if path == owner.path else 1)
     equal((file.read_text(), owner.client()("PING")), ("stays", "PONG"))
     assert f"name=unix,bind={owner.path}".encode() in owner.client()("INFO", "server")
     assert "octal" in run("--unixsocketperm", 778)[1]

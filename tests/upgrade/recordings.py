@@ -109,6 +109,10 @@ class Recording:
         self.release = release
         self.expected: dict[str, Any] = json.loads((FOLDER / f"{release}.json").read_text())
 
+    def server_on(self, directory: Path, **options: Any) -> Server:
+        """The releases from 0.3.0 on have recorded a database in memory, which a start has to name."""
+        return server_on(directory, memory_databases="" if self.release.startswith(("0.1.", "0.2.")) else 1, **options)
+
     def unpack(self, name: str) -> Path:
         """A new copy of one of the folders."""
         folder = temp_dir()
@@ -139,7 +143,7 @@ class Recording:
                 holder = stack.enter_context(socket.socket())
                 holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 holder.bind((host, RECORDED_CLUSTER_PORT))
-            nodes = {role: server_on(folder / role, cluster_port=port, **options) for role, port in cluster_ports.items()}
+            nodes = {role: self.server_on(folder / role, cluster_port=port, **options) for role, port in cluster_ports.items()}
             try:
                 yield nodes
             finally:

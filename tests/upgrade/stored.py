@@ -11,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "integration"))
 from backups import restore  # noqa: E402
 from harness import Server, equal, main, ports, temp_dir, test, wait_for  # noqa: E402
 from nodes import members, voters  # noqa: E402
-from recordings import CLUSTER_VERSION, RELEASES, Recording, cluster_version, server_on, wait_until_serving  # noqa: E402
+from recordings import CLUSTER_VERSION, RELEASES, Recording, cluster_version, wait_until_serving  # noqa: E402
 from shapes import settled, shape  # noqa: E402
 
 # The first release made neither backups nor archives.
@@ -73,14 +73,14 @@ def locks_end_with_their_sessions(server: Server, sessions: dict[str, list[str]]
 
 @for_each(RELEASES)
 def a_killed_node_opens(recording):
-    server = server_on(recording.unpack("node"))
+    server = recording.server_on(recording.unpack("node"))
     recording.check(server, "node")
     still_work(server, recording.expected["node"])
 
 
 @for_each(RELEASES)
 def a_killed_node_is_split_merged_and_restarted(recording):
-    server = server_on(recording.unpack("node"))
+    server = recording.server_on(recording.unpack("node"))
     with server.client() as c:
         for partition, _, _ in shape(server):
             c("CLUSTER", "SPLIT", partition)
@@ -142,7 +142,7 @@ def a_killed_cluster_comes_up_without_the_node_that_was_behind_and_grows(recordi
         come_up(recording, [by_role["leader"], by_role["follower"]], by_role["behind"])
         # It gets the old records by snapshots.
         address = f"127.0.0.1:{by_role['leader'].options['cluster_port']}"
-        by_role["new"] = new = server_on(temp_dir(), cluster_port=ports.take(), cluster_secret="secret", join=address)
+        by_role["new"] = new = recording.server_on(temp_dir(), cluster_port=ports.take(), cluster_secret="secret", join=address)
         nodes = list(by_role.values())
         wait_for("it is a member", lambda: members(new, len(nodes)) and voters(new, len(nodes)))
         wait_until_serving(new)
@@ -153,7 +153,7 @@ def a_killed_cluster_comes_up_without_the_node_that_was_behind_and_grows(recordi
 
 @for_each(WITH_BACKUPS)
 def a_backup_is_restored(recording):
-    server = server_on(restore(recording.unpack("backup"))[0])
+    server = recording.server_on(restore(recording.unpack("backup"))[0])
     recording.check(server, "backup", ("contents",))
     still_work(server, recording.expected["backup"], is_restored=True)
 
@@ -161,7 +161,7 @@ def a_backup_is_restored(recording):
 @for_each(WITH_BACKUPS)
 def an_archive_is_restored(recording):
     directory, _ = restore(recording.unpack("backup"), "--until", "latest", "--log-archive-dir", recording.unpack("archive"))
-    server = server_on(directory)
+    server = recording.server_on(directory)
     recording.check(server, "archive", ("contents",))
     still_work(server, recording.expected["archive"], is_restored=True)
 

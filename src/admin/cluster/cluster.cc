@@ -241,7 +241,7 @@ void ClusterSetversion(ExecContext& ctx) {
   const std::vector<std::string_view> no_password = {"resetpass", "nopass"};
   engine::AclUser& rules = user.value();
   (void)engine::ApplyRules(commands, no_password, /*all_channels=*/false, &rules);
-  const auto plain = engine::AclUser::Default(commands, {}, ctx.config().disabled_commands);
+  const auto plain = engine::AclUser::Default(commands, {});
   if (rules.Describe(commands) != plain.Describe(commands)) {
     ctx.Error(
         "ERR the default user has rules of its own, which no configuration has: CONFIG SET "

@@ -1,5 +1,6 @@
 // CLUSTER SETUSERS: how ACL's subcommands change the records of users (cluster/meta/users.h), on
-// the meta partition. Their replies are [revision, reply].
+// the meta partition. Their replies are [revision, reply]. CLUSTER SETNAMED does the same for the
+// records of cluster/meta/named.h.
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -15,6 +16,7 @@
 #include "base/check.h"
 #include "base/numbers.h"
 #include "cluster/meta/meta_table.h"
+#include "cluster/meta/named.h"
 #include "cluster/meta/users.h"
 #include "config/redact.h"
 #include "engine/core.h"
@@ -62,6 +64,19 @@ void MakeRecords(ExecContext& ctx) {
   if (AreRecords(ctx)) return;
   (void)PutMetaKey(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
   for (const auto& [name, user] : OwnUsers(ctx)) (void)PutUser(ctx, *user);
+}
+
+// The same in front of a client's change.
+void MakeRecordsOfClients(ExecContext& ctx) {
+  MakeRecords(ctx);
+  Key mark = ctx.FindForWriteIn(0, cluster::kUsersOfFilesMark);
+  if (mark) (void)ctx.Delete(&mark);
+}
+
+void ReplyRevision(ExecContext& ctx, uint64_t revision) {
+  ctx.reply.Array(2);
+  ctx.reply.Integer(static_cast<int64_t>(revision));
+  ctx.reply.Ok();
 }
 
 // The user's record; while there are no records, the user from this node's files.
@@ -112,11 +127,8 @@ void SetOne(ExecContext& ctx) {
   if (!present && ctx.partition().keyspace().Logical(0)->table.size() >= cluster::kMaxUsers) {
     return ctx.Error("ERR There are too many users");
   }
-  MakeRecords(ctx);
-  const uint64_t revision = PutUser(ctx, user);
-  ctx.reply.Array(2);
-  ctx.reply.Integer(static_cast<int64_t>(revision));
-  ctx.reply.Ok();
+  MakeRecordsOfClients(ctx);
+  ReplyRevision(ctx, PutUser(ctx, user));
 }
 
 // DEL name […]
@@ -125,7 +137,7 @@ void DeleteSome(ExecContext& ctx) {
   if (std::find(names.begin(), names.end(), "default") != names.end()) {
     return ctx.Error("ERR The 'default' user cannot be removed");
   }
-  MakeRecords(ctx);
+  MakeRecordsOfClients(ctx);
   uint64_t revision = 0;
   int64_t deleted = 0;
   for (const std::string_view name : names) {
@@ -141,7 +153,7 @@ void DeleteSome(ExecContext& ctx) {
 // The default user after a file without a line for it. As in Redis it may do everything again, but
 // a file that doesn't name its passwords takes none away.
 AclUser WithoutRules(ExecContext& ctx, const AclUser& present) {
-  AclUser user = AclUser::Default(TableOf(ctx), {}, ctx.config().disabled_commands);
+  AclUser user = AclUser::Default(TableOf(ctx), {});
   for (const std::string& hash : present.passwords()) {
     const std::string rule = "#" + hash;
     const std::string_view rules[] = {rule};
@@ -150,34 +162,98 @@ AclUser WithoutRules(ExecContext& ctx, const AclUser& present) {
   return user;
 }
 
-// LOAD [name rules […]]: these and no others, each with its canonical text.
-void Replace(ExecContext& ctx) {
-  if (ctx.args.size() % 2 == 0) return ctx.Error(engine::kSyntaxError);
-  std::map<std::string, AclUser, std::less<>> users;
-  for (size_t i = 3; i < ctx.args.size(); i += 2) {
-    if (ctx.args[i + 1].size() > cluster::kMaxUserBytes) return ctx.Error(kTooManyRules);
+using UsersByName = std::map<std::string, AclUser, std::less<>>;
+
+// Reads names and canonical texts from ctx.args[first] on. With `deleted`, a text may be empty. If
+// they are wrong, the error is replied.
+[[nodiscard]] bool ParseUsers(ExecContext& ctx, size_t first, UsersByName* users,
+                              std::vector<std::string_view>* deleted = nullptr) {
+  const auto refuse = [&ctx](std::string_view error) {
+    ctx.Error(error);
+    return false;
+  };
+  if (ctx.args.size() < first || (ctx.args.size() - first) % 2 != 0) {
+    return refuse(engine::kSyntaxError);
+  }
+  for (size_t i = first; i < ctx.args.size(); i += 2) {
+    if (deleted != nullptr && ctx.args[i + 1].empty()) {
+      deleted->push_back(ctx.args[i]);
+      continue;
+    }
+    if (ctx.args[i + 1].size() > cluster::kMaxUserBytes) return refuse(kTooManyRules);
     AclUser user(std::string(ctx.args[i]), /*all_channels=*/false);
     if (!engine::WhyBadUserName(ctx.args[i]).empty() ||
         ctx.args[i].size() > cluster::kMaxUserNameBytes ||
         !engine::ReadUser(TableOf(ctx), ctx.args[i + 1], &user)) {
-      return ctx.Error(engine::kSyntaxError);
+      return refuse(engine::kSyntaxError);
     }
-    users.insert_or_assign(std::string(ctx.args[i]), std::move(user));
+    users->insert_or_assign(std::string(ctx.args[i]), std::move(user));
   }
-  if (users.size() > cluster::kMaxUsers) return ctx.Error("ERR There are too many users");
+  return users->size() <= cluster::kMaxUsers || refuse("ERR There are too many users");
+}
+
+// LOAD [name rules […]]: these and no others, each with its canonical text.
+void Replace(ExecContext& ctx) {
+  UsersByName users;
+  if (!ParseUsers(ctx, 3, &users)) return;
   // Without a record it goes by the configuration.
   const std::optional<AclUser> present = FindUser(ctx, "default");
   if (present.has_value() && !present->passwords().empty()) {
     users.emplace("default", WithoutRules(ctx, *present));
   }
+  MakeRecordsOfClients(ctx);
   uint64_t revision = PutMetaKey(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
   for (const std::string& name : NamesOfRecords(ctx)) {
     if (!users.contains(name)) revision = std::max(revision, DeleteUser(ctx, name));
   }
   for (const auto& [name, user] : users) revision = std::max(revision, PutUser(ctx, user));
-  ctx.reply.Array(2);
-  ctx.reply.Integer(static_cast<int64_t>(revision));
-  ctx.reply.Ok();
+  ReplyRevision(ctx, revision);
+}
+
+// TAKE <EDITED | FIRST | LACKING> hash [name rules […]]: what a node's files say
+// (cluster/meta/own_files.h). `hash` is that of requirepass, or empty.
+//
+//   EDITED   replaces these users, deletes those without rules, and replaces the password
+//   FIRST    the files may be outdated: adds users, unless any was ever deleted, and closes a
+//   default
+//            user that lets anybody in
+//   LACKING  the same, but leaves every record as it is
+void Take(ExecContext& ctx) {
+  UsersByName users;
+  std::vector<std::string_view> deleted;
+  if (!ParseUsers(ctx, 5, &users, &deleted)) return;
+  const bool is_edited = ctx.args[3] == "EDITED";
+  const bool closes = ctx.args[3] == "FIRST";
+  const std::string hash(ctx.args[4]);
+  const std::string password = "#" + hash;
+  const std::string_view new_password[] = {"resetpass", password};
+  AclUser plain = AclUser::Default(TableOf(ctx), {});
+  if (!hash.empty() && !engine::ApplyRules(TableOf(ctx), new_password, true, &plain).empty()) {
+    return ctx.Error(engine::kSyntaxError);
+  }
+  if (!AreRecords(ctx)) (void)PutMetaKey(ctx, cluster::kUsersOfFilesMark, cluster::kUsersMarkValue);
+  MakeRecords(ctx);
+  uint64_t revision = PutMetaKey(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
+  const bool has_deleted_any = ctx.FindForWriteIn(0, cluster::kUsersMark).object->version() > 1;
+  const auto takes = [&](const AclUser& user) {
+    if (is_edited) return true;
+    const std::optional<AclUser> present = FindUser(ctx, user.name());
+    if (user.name() != "default") return !present && !has_deleted_any;
+    return !present || (closes && present->LetsAnybodyIn() && !user.LetsAnybodyIn());
+  };
+  for (const std::string_view name : deleted) revision = std::max(revision, DeleteUser(ctx, name));
+  for (const auto& [name, user] : users) {
+    if (takes(user)) revision = std::max(revision, PutUser(ctx, user));
+  }
+  if (!hash.empty() && takes(plain)) {
+    AclUser user = FindUser(ctx, "default").value_or(plain);
+    // A client may have added it beside the old one, which it will remove when it is time.
+    if (!std::ranges::contains(user.passwords(), hash)) {
+      CHECK(engine::ApplyRules(TableOf(ctx), new_password, true, &user).empty());
+    }
+    revision = std::max(revision, PutUser(ctx, user));
+  }
+  ReplyRevision(ctx, revision);
 }
 
 // ASK: the index of the log at which a node knows every change that was acknowledged so far.
@@ -205,18 +281,40 @@ void ClusterSetusers(ExecContext& ctx) {
   if (EqualsIgnoreCase(what, "SET") && ctx.args.size() >= 4) return SetOne(ctx);
   if (EqualsIgnoreCase(what, "DEL") && ctx.args.size() >= 4) return DeleteSome(ctx);
   if (EqualsIgnoreCase(what, "LOAD")) return Replace(ctx);
+  if (EqualsIgnoreCase(what, "TAKE")) return Take(ctx);
   if (EqualsIgnoreCase(what, "ASK")) return AskIndex(ctx);
   ctx.Error(engine::kSyntaxError);
+}
+
+// CLUSTER SETNAMED key value […]. An empty value deletes. The reply is the revision.
+void ClusterSetnamed(ExecContext& ctx) {
+  if (ctx.args.size() % 2 != 0) return ctx.Error(engine::kSyntaxError);
+  for (size_t i = 2; i < ctx.args.size(); i += 2) {
+    if (!ctx.args[i].starts_with(cluster::kNamedPrefix)) return ctx.Error(engine::kSyntaxError);
+  }
+  uint64_t revision = 0;
+  for (size_t i = 2; i < ctx.args.size(); i += 2) {
+    if (!ctx.args[i + 1].empty()) {
+      revision = std::max(revision, PutMetaKey(ctx, ctx.args[i], ctx.args[i + 1]));
+    } else if (Key key = ctx.FindForWriteIn(0, ctx.args[i])) {
+      revision = std::max(revision, ctx.Delete(&key));
+    }
+  }
+  ctx.reply.Integer(static_cast<int64_t>(revision));
 }
 
 constexpr Row kClusterUserRows[] = {
     Row("cluster|setusers", ClusterSetusers, -3, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
         "0.1.0",
         "<SET username rule [rule ...] | DEL username [username ...] | LOAD [username rules "
-        "[username rules ...]] | ASK>",
+        "[username rules ...]] | TAKE how hash [username rules [username rules ...]] | ASK>",
         "Changes users of the whole cluster; ACL sends this", "O(N) for N rules")
         .RunsOn(Route::kMeta)
         .Secrets(engine::IsAnyArgument),
+    Row("cluster|setnamed", ClusterSetnamed, -4, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
+        "0.6.0", "key value [key value ...]",
+        "Records what the configurations of nodes name; a start sends this", "O(N) for N records")
+        .RunsOn(Route::kMeta),
 };
 
 }  // namespace

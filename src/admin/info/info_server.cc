@@ -49,7 +49,7 @@ InfoValue Listeners(const InfoContext& info) {
   };
   add("tcp", info.config.port);
   add("tls", info.config.tls_port);
-  if (info.services.has_socket_file)
+  if (!info.config.unixsocket.empty())
     Add(&text, "listener{}:name=unix,bind={}", listener, info.config.unixsocket);
   return Lines{text};
 }

@@ -1,5 +1,5 @@
 // Options that are the same on every node: what CONFIG SET has made of them in a cluster. They win
-// over the node's own file, variables and flags.
+// over the node's own file, variables and flags, until those are edited (own_files.h).
 //
 //   CONFIG SET on any node ──▶ record "setting/<name>" of the meta partition ──committed──▶ on each
 //   node core 0 changes its options and gives them to all cores, then tells the other nodes up to

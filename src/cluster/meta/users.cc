@@ -9,8 +9,10 @@
 #include "base/log.h"
 #include "base/sha256.h"
 #include "cluster/meta/acl_file.h"
+#include "cluster/meta/named.h"
 #include "cluster/meta/settings.h"
 #include "cluster/meta/view.h"
+#include "config/audit.h"
 #include "config/config.h"
 
 namespace holdfast::cluster {
@@ -63,7 +65,7 @@ bool KnowsOfItsJoin(engine::Engine* engine) {
 // are told apart by ONCE, and what else they may ask for.
 bool LogChangesUsers(engine::Partition& meta) {
   return std::ranges::any_of(
-      std::array{kUsersMark, kUserPrefix, kVersionKey},
+      std::array{kUsersMark, kUserPrefix, kNamedCommandPrefix, kVersionKey},
       [&meta](std::string_view prefix) { return UnappliedRevision(meta, prefix) != 0; });
 }
 
@@ -134,11 +136,12 @@ Users::~Users() {
 // ---- What the meta group knows
 
 bool Users::Covers(std::string_view key) const {
-  return key == kUsersMark || key.starts_with(kUserPrefix);
+  return key == kUsersMark || key.starts_with(kUserPrefix) || key.starts_with(kNamedCommandPrefix);
 }
 
 void Users::OnReset(const data::Keyspace&) {
   records_.clear();
+  named_commands_.clear();
   marked_ = false;
   changed_ = 0;
 }
@@ -150,6 +153,11 @@ void Users::OnChange(const MetaChange& change) {
     marked_ |= !change.is_deleted;
     return;
   }
+  if (key.starts_with(kNamedCommandPrefix)) {
+    named_commands_.erase(std::string(key));
+    if (!change.is_deleted && change.value == kIsNamed) named_commands_.emplace(key);
+    return;
+  }
   if (change.is_deleted) {
     records_.erase(std::string(key.substr(kUserPrefix.size())));
     return;
@@ -158,9 +166,32 @@ void Users::OnChange(const MetaChange& change) {
   // Without the record the user would keep its old rights, or every client the default user's.
   if (!user.ok()) Fatal("user " + std::string(key) + ": " + user.status().message());
   std::string name = user.value().name();
-  LogVerbose("access control: user '{}' has changed", name);
+  LogVerbose("access control: user '{}' has changed", engine::LoggedUserData(name));
   records_.insert_or_assign(std::move(name),
                             std::make_shared<const engine::AclUser>(std::move(user).value()));
+}
+
+void Users::FillTable(engine::AclTable* table) {
+  // Another release may name a command that this one lacks.
+  const auto disable = [&](std::string_view name) {
+    (void)engine::AddCommand(engine_->commands(), name, &table->disabled);
+  };
+  for (const std::string& name : core_->config().disabled_commands) disable(name);
+  for (const std::string& key : named_commands_) disable(NamedBy(key));
+  table->users = marked_ ? records_ : own_;
+  auto before = std::exchange(restricted_, {});
+  if (std::exchange(disabled_, table->disabled) != table->disabled) before.clear();
+  if (disabled_.none()) return;
+  for (auto& [name, user] : table->users) {
+    engine::AclUserPtr& restricted = before[user];
+    if (restricted == nullptr) {
+      engine::AclUser copy = *user;
+      copy.Disable(disabled_);
+      restricted = std::make_shared<const engine::AclUser>(std::move(copy));
+    }
+    restricted_[user] = restricted;
+    user = restricted;
+  }
 }
 
 void Users::OnRead(const Batch& batch) {
@@ -168,7 +199,7 @@ void Users::OnRead(const Batch& batch) {
   const auto table = std::make_shared<engine::AclTable>();
   table->revision = batch.is_keyspace ? batch.revision : changed_;
   table->changed = changed_;
-  table->users = marked_ ? records_ : own_;
+  FillTable(table.get());
   Distribute(table->revision, [table](engine::Core& core) { core.access().SetUsers(table); });
 }
 
@@ -198,17 +229,15 @@ bool Users::OwnAreInForce() const {
   const engine::CommandTable& commands = engine_->commands();
   const auto lines = [&](const UserMap& users) {
     std::map<std::string, std::string> out;
-    const engine::Config& config = core_->config();
-    out["default"] =
-        engine::AclUser::Default(commands, config.requirepass, config.disabled_commands)
-            .Describe(commands);
+    const std::string& password = core_->config().requirepass;
+    out["default"] = engine::AclUser::Default(commands, password).Describe(commands);
     for (const auto& [name, user] : users) out[name] = user->Describe(commands);
+    if (!own_.contains("default")) out.erase("default");
     return out;
   };
   return !marked_ || lines(own_) == lines(records_);
 }
 
-// A password that was changed in the file alone, as after a leak, changes nothing.
 void Users::WarnOfPassword() const {
   const std::string& own = core_->config().requirepass;
   const auto user = records_.find("default");
@@ -216,24 +245,29 @@ void Users::WarnOfPassword() const {
   const std::vector<std::string>& in_force = user->second->passwords();
   if (std::find(in_force.begin(), in_force.end(), Sha256Hex(own)) != in_force.end()) return;
   LogWarning(
-      "requirepass of the configuration is not used, since {} was set by a client: CONFIG SET "
-      "requirepass gives all nodes a new one, CONFIG FORGET requirepass lets the configuration "
-      "count",
+      "requirepass of the configuration is not used, since {} is stored: CONFIG SET requirepass, "
+      "or another one in the configuration, gives all nodes a new one",
       user->second->nopass() ? "'no password'" : "another password");
 }
 
 void Users::WarnOfOwn() const {
   WarnOfPassword();
+  WarnOfUsers();
+  if (settings_ != nullptr) settings_->WarnOfOwn();
+}
+
+void Users::WarnOfUsers() const {
   if (own_.empty() || OwnAreInForce()) return;
   const std::string& file = core_->config().aclfile;
   if (file.empty()) {
     LogWarning(
-        "the users in the configuration are not used, since the cluster remembers others: change "
-        "them by ACL SETUSER, or move them to an aclfile, which ACL LOAD reads");
+        "the stored users differ from those of the configuration, of which a start applies only "
+        "what was edited since the last one: ACL LIST shows them");
   } else {
     LogWarning(
-        "the users in {} are not used, since the cluster remembers others: ACL LOAD puts those of "
-        "the file in their place, ACL SAVE writes the present ones to it",
+        "the stored users differ from those in {}, of which a start applies only what was edited "
+        "since the last one: ACL LOAD puts the file's in their place, ACL SAVE writes the stored "
+        "ones to it",
         file);
   }
 }
@@ -285,11 +319,7 @@ void Users::AwaitIndex(uint64_t index, std::function<void()> done) {
   // Gather runs on each core behind the changes that were sent to it before.
   engine_->Gather<char>(
       *core_, [](engine::Core&) { return '\0'; },
-      [this, done = std::move(done)](const std::vector<char>&) {
-        WarnOfOwn();
-        if (settings_ != nullptr) settings_->WarnOfOwn();
-        done();
-      });
+      [done = std::move(done)](const std::vector<char>&) { done(); });
 }
 
 bool Users::InBackground(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> done) {

@@ -8,11 +8,13 @@
 // can reach has the change on all of its cores, or after a second; see settings.h, whose way of
 // telling how far a node has come is used here, too.
 //
-// Before anything was changed there are no records: each node has the users of its own file
-// (`users`, or `aclfile`), and the default user. The first change makes those of the leader
-// records, with the mark "users"; from then on only the records count, and not the files, until ACL
-// LOAD. The default user is a record only when it was given rules; else its password is
-// requirepass.
+// Before anything was changed there are no records: a node has the users of its own file (`users`,
+// or `aclfile`), and the default user. The first change makes those of the leader records, with the
+// mark "users"; from then on only the records count, and edits of the files reach them by ACL LOAD
+// or at a start (own_files.h). In a cluster, the first node with users or a password does that. The
+// default user without a record has the password requirepass.
+//
+// No user may run the commands that any node has disabled (named.h).
 //
 // A node that starts may have missed changes, or not have read its log yet. So before it listens to
 // clients, it asks the leader of the meta partition for the end of its log, and waits until it has
@@ -23,7 +25,8 @@
 //
 // The records are keys of the meta partition's database 0; their values are
 //   1 <the user's rules, as ACL LIST shows them>
-// and that of the mark is "1".
+// and that of the mark is "1". It is written again whenever a user is deleted. The mark
+// "users-of-files" is there until a client changes a user.
 //
 // Core 0's loop thread only; constructed and destroyed while the cores don't run.
 #pragma once
@@ -35,6 +38,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -53,6 +57,7 @@ class Settings;
 inline constexpr std::string_view kUserPrefix = "user/";
 inline constexpr std::string_view kDefaultUserKey = "user/default";
 inline constexpr std::string_view kUsersMark = "users";
+inline constexpr std::string_view kUsersOfFilesMark = "users-of-files";
 inline constexpr std::string_view kUsersMarkValue = "1";
 // Limits: the rules of one user as text, its name, and how many users there may be.
 inline constexpr size_t kMaxUserBytes = size_t{1} << 20;
@@ -82,12 +87,16 @@ class Users final : public WritableMetaTable {
 
   // The users of this node's files, which count while there are no records.
   const UserMap& own() const { return own_; }
+  bool are_records() const { return marked_; }
+  bool has_default_record() const { return records_.contains("default"); }
+  // Logs what of this node's files is overridden by records.
+  void WarnOfOwn() const;
   // Runs CLUSTER SETUSERS with these arguments on the meta partition; `done` gets the reply's
   // second part when the change is known, or an error.
   void Change(std::vector<std::string> args, Done done);
   // Calls `done` when all cores of this node know every change that any node had acknowledged
-  // before. That takes a leader of the meta partition. Warns when the users of this node's files
-  // are others. `changed`: they aren't those that this node began with. To be called once.
+  // before. That takes a leader of the meta partition. `changed`: the users aren't those that
+  // this node began with. To be called once.
   void CatchUp(std::function<void(bool changed)> done);
   // CatchUp knows how far this node has to come. Any thread.
   bool has_heard_leader() const { return has_heard_leader_; }
@@ -110,9 +119,10 @@ class Users final : public WritableMetaTable {
   void AwaitIndex(uint64_t index, std::function<void()> done);
   // Whether the users of this node's files are those that count.
   bool OwnAreInForce() const;
-  // Tells who has edited these files that they don't count any more.
-  void WarnOfOwn() const;
+  void WarnOfUsers() const;
   void WarnOfPassword() const;
+  // The users as cores get them.
+  void FillTable(engine::AclTable* table);
 
   Settings* const settings_;
   const UserMap own_;
@@ -121,6 +131,10 @@ class Users final : public WritableMetaTable {
   bool marked_ = false;   // only the records count
   uint64_t changed_ = 0;  // AclTable::changed
   UserMap records_;
+  std::set<std::string, std::less<>> named_commands_;  // the keys of the records that disable one
+  // Each user with `disabled_` applied, so that it stays the same object. Empty without any.
+  std::map<engine::AclUserPtr, engine::AclUserPtr> restricted_;
+  engine::AclSelector::Commands disabled_;
   std::thread worker_;
 };
 

@@ -64,13 +64,13 @@ bool IsLoopback(std::string_view address) {
 }
 
 AccessControl::AccessControl(Core* core) : core_(core), users_(core->engine().commands()) {
-  users_.SetPassword(core->config().requirepass, core->config().disabled_commands);
+  users_.SetPassword(core->config().requirepass);
 }
 
 // ---- Rules that change
 
 void AccessControl::SetUsers(std::shared_ptr<const AclTable> table) {
-  users_.Set(std::move(table), core_->config().requirepass, core_->config().disabled_commands);
+  users_.Set(std::move(table), core_->config().requirepass);
   std::vector<Client*> clients;
   for (const auto& [id, client] : core_->clients()) clients.push_back(client);
   for (Client* client : clients) Refresh(client);
@@ -79,7 +79,7 @@ void AccessControl::SetUsers(std::shared_ptr<const AclTable> table) {
 
 void AccessControl::ConfigChanged() {
   const AclUserPtr before = users_.default_user();
-  users_.SetPassword(core_->config().requirepass, core_->config().disabled_commands);
+  users_.SetPassword(core_->config().requirepass);
   if (users_.default_user() == before) return;
   for (const auto& [id, client] : core_->clients()) Refresh(client);
   ++core_->engine().counters().users_version;

@@ -394,9 +394,17 @@ void ClusterGetkeysinslot(ExecContext& ctx) {
 
 void Flushdb(ExecContext& ctx) {
   uint32_t in_memory = ctx.partition().keyspace().map().in_memory;
-  const bool if_empty = ctx.args.size() == 3 && EqualsIgnoreCase(ctx.args[1], "MEMORY") &&
-                        EqualsIgnoreCase(ctx.args[2], "IFEMPTY");
+  const auto has_options = [&ctx](std::string_view mode, std::string_view condition) {
+    return ctx.args.size() == 3 && EqualsIgnoreCase(ctx.args[1], mode) &&
+           EqualsIgnoreCase(ctx.args[2], condition);
+  };
+  const bool if_empty = has_options("MEMORY", "IFEMPTY");
   if (if_empty && AnswersWithoutFlush(ctx)) return;
+  const bool if_memory = has_options("DISK", "IFMEMORY");
+  if (if_memory && (in_memory >> ctx.db() & 1) == 0) {
+    ctx.DependsOnAll();
+    return ctx.reply.Ok();
+  }
   if (if_empty || HasOption(ctx, "MEMORY")) {
     if (ctx.partition().keyspace().map().histories.HasAnyIn(ctx.db())) {
       ctx.DependsOnAll();
@@ -404,7 +412,7 @@ void Flushdb(ExecContext& ctx) {
           "ERR this database has histories, which need the log: HISTORY DROP them first");
     }
     in_memory |= 1u << ctx.db();
-  } else if (HasOption(ctx, "DISK")) {
+  } else if (if_memory || HasOption(ctx, "DISK")) {
     in_memory &= ~(1u << ctx.db());
   } else if (!ParseFlushMode(ctx)) {
     return;
@@ -490,7 +498,7 @@ constexpr Row kDatabaseRows[] = {
         .RunsOn(Route::kSlot)
         .Tips("nondeterministic_output"),
     Row("flushdb", Flushdb, -1, kWrite | kAudited, "1.0.0",
-        "[ASYNC | SYNC | MEMORY [IFEMPTY] | DISK]",
+        "[ASYNC | SYNC | MEMORY [IFEMPTY] | DISK [IFMEMORY]]",
         "Empties this database, and can move it between disk and memory",
         "O(N + M) for N partitions, and M keys in that of an etcd")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)

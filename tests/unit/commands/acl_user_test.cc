@@ -296,19 +296,19 @@ TEST_CASE("passwords go no further than their hashes") {
 
 TEST_CASE("the default user follows from requirepass until it has rules of its own") {
   AclUsers users(Commands());
-  users.SetPassword("", {});
+  users.SetPassword("");
   CHECK(users.default_user()->LetsAnybodyIn());
   const AclUserPtr before = users.default_user();
-  users.SetPassword("", {});
+  users.SetPassword("");
   CHECK(users.default_user() == before);
-  users.SetPassword("pw", {});
+  users.SetPassword("pw");
   CHECK(users.default_user()->Accepts("pw"));
   CHECK(users.default_is_implied());
   auto table = std::make_shared<AclTable>();
   table->revision = 7;
   table->users.emplace("default", std::make_shared<const AclUser>(Make({"on", ">own"})));
   table->users.emplace("u", std::make_shared<const AclUser>(Make({"on"})));
-  users.Set(table, "pw", {});
+  users.Set(table, "pw");
   CHECK_FALSE(users.default_is_implied());
   CHECK(users.default_user()->Accepts("own"));
   CHECK_FALSE(users.default_user()->Accepts("pw"));

@@ -52,8 +52,6 @@ TEST_CASE("what is there for Redis's tools is told of when it has no effect") {
         "appendonly 'no' has no effect. Every write goes to the log; durability: os leaves out the "
         "wait for the disk, and memory-databases the log");
   CHECK(Told(&config, "databases", "32").empty());
-  CHECK(Told(&config, "databases", "64") ==
-        "databases '64' is taken as 32: there are at least 16, and at most 32");
   CHECK(
       Told(&config, "daemonize", "yes").starts_with("daemonize 'yes' has no effect. The process"));
 }

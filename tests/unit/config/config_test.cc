@@ -225,8 +225,7 @@ TEST_CASE("values that can't be other than they are accept just those") {
   Config config;
   CHECK(Set(&config, "appendonly", "yes").ok());
   CHECK(Set(&config, "appendonly", "no").message() == "can't set immutable config");
-  CHECK(Set(&config, "databases", "33").message() ==
-        "argument must be between 16 and 32 inclusive");
+  CHECK(Set(&config, "databases", "33").message() == "argument must be between 1 and 32 inclusive");
   CHECK(Set(&config, "slave-read-only", "yes").ok());
   CHECK(Set(&config, "sanitize-dump-payload", "yes").ok());
 }

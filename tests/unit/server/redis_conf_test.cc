@@ -85,18 +85,17 @@ TEST_CASE("the other directives are listed once, with what to use instead") {
   CHECK(remarks[1].ends_with(
       "redis.conf: these directives have no effect: io-threads (use cores); rdbchecksum, "
       "rdbcompression (nothing is needed: the log in dir has every write, and snapshot files have "
-      "one form); enable-debug-command, enable-module-command (use the rights of users, see users "
-      "and aclfile)"));
+      "one form); enable-module-command (nothing is needed: no module can be loaded)"));
   CHECK(LoadedConf("bind ::1\nappendonly yes\ndaemonize no\n").remarks.empty());
 }
 
-TEST_CASE("renamed commands are those that others aren't to run") {
+TEST_CASE("renamed commands are those that nobody is to run") {
   const LoadedConfig loaded = LoadedConf(
       "bind ::1\nrename-command FLUSHALL \"\"\nrename-command NOSUCH \"\"\n"
-      "rename-command Config x1\n");
-  CHECK(loaded.config.disabled_commands == std::vector<std::string>{"flushall", "config"});
-  REQUIRE(loaded.remarks.size() == 1);
-  CHECK(loaded.remarks[0].find("redis.conf:4: commands have no second names") != std::string::npos);
+      "rename-command Config ''\nenable-debug-command no\n");
+  CHECK(loaded.config.disabled_commands == std::vector<std::string>{"flushall", "config", "debug"});
+  CHECK(loaded.remarks.empty());
+  CHECK(ConfFault("rename-command Config x1\n").starts_with("1: commands have no second names"));
   CHECK(ConfFault("port 1\nrename-command FLUSHALL\n") ==
         "2: 'rename-command' needs a command and its new name");
 }
