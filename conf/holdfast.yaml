@@ -294,12 +294,17 @@ shutdown-timeout: 10
 # alone. (0 to 65535)
 cluster-port: 0
 
-# What the nodes of a cluster must share to talk to each other. It is never sent.
+# What the nodes of a cluster must share to talk to each other; needed with a cluster-port. It is
+# never sent, and CONFIG GET doesn't show it.
 cluster-secret: ""
 
 # The cluster-secret before this one. It is accepted, too, so that nodes can get a new secret one
 # after the other. Leave it out when all have it.
 cluster-secret-previous: ""
+
+# Whether links between nodes are encrypted with a key from cluster-secret. A link is plain only if
+# both nodes say no. With tls-cluster, certificates are used instead.
+cluster-encryption: yes
 
 # The address or name, and the port, at which other nodes reach this one, where that is not the
 # first address of bind with cluster-port.
@@ -327,13 +332,8 @@ cluster-one-master: no
 # without data joins the cluster of the others.
 cluster-nodes: ""
 
-# Found a new cluster of this one node, with the data that it has; for the first start only. Ignored
-# once the node belongs to a cluster.
-bootstrap: no
-
-# How long a node with bootstrap and without data listens before it founds a cluster. Nodes of an
-# earlier one dial its address at least every two seconds; it joins them then. (milliseconds; 0 to
-# 600000)
+# How long a node without data listens before it founds a cluster by itself. Nodes of an earlier one
+# dial its address at least every two seconds; it joins them then. (milliseconds; 0 to 600000)
 bootstrap-wait: 2500
 
 # Cluster addresses (10.0.0.1:16379) of nodes whose cluster this one joins, separated by blanks or

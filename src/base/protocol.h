@@ -24,6 +24,8 @@ inline constexpr uint16_t kProtocolWithValkeysDialect = 8;
 // Nodes tell the meta group what their files say (cluster/meta/own_files.h). A leader of 0.5.0
 // lacks the subcommands for that.
 inline constexpr uint16_t kProtocolWithSharedAccess = 8;
+// Each node has a cluster secret, and links are encrypted by it (transport/hello.h).
+inline constexpr uint16_t kProtocolWithEncryptedLinks = 8;
 
 // DUMP has a key's fence and a stream's requests (rdb/dump.h). RESTORE of 0.5.0 would refuse those.
 inline constexpr uint16_t kProtocolWithWholeCopies = 8;

@@ -9,6 +9,7 @@
 #include "base/protocol.h"
 #include "base/rng.h"
 #include "cluster/members/join.h"
+#include "cluster/members/left_out.h"
 #include "net/address.h"
 
 namespace holdfast::cluster {
@@ -51,6 +52,7 @@ transport::Credentials Cluster::CredentialsOf(const engine::Config& config,
   credentials.run = run;
   credentials.secret = config.cluster_secret;
   credentials.previous_secret = config.cluster_secret_previous;
+  credentials.allows_plain = !config.cluster_encryption;
   credentials.tls = config.tls_cluster ? tls : nullptr;
   transport::Hello& hello = credentials.self;
   hello.data_format = kDataFormat;
@@ -76,6 +78,7 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
       seat_keeper_(&engine->core(0), credentials_.run, &liveness_) {
   seeds_.insert(seeds_.end(), config.join.begin(), config.join.end());
   credentials_.self.cores = engine->cores();
+  credentials_.without_secret = &without_secret_;
   engine->BeginClientIds(static_cast<uint32_t>(node_));
   node_heartbeat_ = std::make_unique<transport::NodeHeartbeat>(
       &liveness_, credentials_, static_cast<uint64_t>(config.heartbeat_interval_ms));
@@ -296,6 +299,7 @@ void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
   }
   side->core->snapshots().SetStandbys(std::move(standbys));
   UpdatePeers(side);
+  if (side->view->version() >= kProtocolWithEncryptedLinks) without_secret_.End();
   // Before anything is written that these nodes can't read.
   side->core->transport()->CloseRefused(
       [this, side](const transport::Hello& peer) { return CheckRelease(*side->view, peer); });
@@ -391,8 +395,7 @@ Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const 
     return Status::Unsupported(RemovalOf(peer.node_id) + "; an id is used only once");
   }
   if (HasWithdrawn(side)) {
-    return Status::Unsupported("node " + FormatId(node_) +
-                               " no longer belongs to its cluster: stop it");
+    return Status::Unsupported(fmt::format("node {} {}", FormatId(node_), kHasWithdrawn));
   }
   RETURN_IF_ERROR(CheckRelease(*side.view, peer));
   const transport::PeerLink* present = side.core->transport()->Link(peer.node_id);

@@ -221,7 +221,7 @@ class Cluster final : private MetaTable {
   // Core 0: ends the process when this node's data directory is a copy, and its node runs
   // elsewhere.
   void LookForOriginal(Side* side);
-  // Core 0: has all cores Withdraw once this node is known to be removed.
+  // Core 0: has all cores Withdraw once this node is known to be removed, and marks its directory.
   void LookForRemoval(Side* side);
   // Sends the core's clients away, closes its links, and takes it out of its groups. The nodes that
   // a recovery has left behind may be a majority, and would otherwise go on committing.
@@ -243,6 +243,7 @@ class Cluster final : private MetaTable {
   engine::Engine* const engine_;
   const raft::NodeId node_;
   const AskCore ask_core_;
+  transport::MembersWithoutSecret without_secret_;
   transport::Credentials credentials_;  // without `authorize`
   std::vector<std::string> seeds_;      // where nodes of the cluster may be
   // By the meta group's log at the start, including entries that aren't known to be committed.

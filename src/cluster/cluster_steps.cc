@@ -8,6 +8,7 @@
 #include "base/protocol.h"
 #include "cluster/cluster.h"
 #include "cluster/members/join.h"
+#include "cluster/members/marks.h"
 #include "cluster/standby/roles.h"
 #include "cluster/topology.h"
 #include "dispatch/removed_node.h"
@@ -359,6 +360,9 @@ void Cluster::LookForOriginal(Side* side) {
 void Cluster::LookForRemoval(Side* side) {
   if (HasWithdrawn(*side)) return;
   if (!side->core->transport()->IsRefusedWith(RemovalOf(node_))) return;
+  if (const Status marked = MarkAsRemoved(engine_->directory()); !marked.ok()) {
+    LogWarning("{}: never start this node again with its data directory", marked.message());
+  }
   LogWarning("this node was removed from the cluster, and sends its clients away: stop it");
   Withdraw(side);
   for (uint32_t i = 1; i < engine_->cores(); ++i) {

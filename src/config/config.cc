@@ -14,6 +14,7 @@
 #include "base/processors.h"
 #include "config/config_forms.h"
 #include "config/config_values.h"
+#include "config/redact.h"
 
 namespace holdfast::engine {
 namespace {
@@ -266,7 +267,9 @@ std::vector<std::pair<std::string, std::string>> MatchOptions(
   for (const Option& option : Options()) {
     for (std::string_view name : {option.name, option.alias}) {
       if (name.empty() || !Matches(patterns, option, name)) continue;
-      found.emplace_back(name, GetOption(config, option));
+      const std::string value = GetOption(config, option);
+      const bool is_kept_back = (option.flags & kUnreadable) != 0 && !value.empty();
+      found.emplace_back(name, is_kept_back ? kRedacted : std::string_view(value));
     }
   }
   return found;

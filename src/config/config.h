@@ -174,13 +174,14 @@ struct Config {
   int64_t cluster_port = 0;             // 0: no other nodes
   std::string cluster_secret;           // what the nodes of a cluster share
   std::string cluster_secret_previous;  // accepted, too, while they get a new one
+  bool cluster_encryption = false;
   std::string cluster_announce;  // where other nodes reach this one; empty: bind and cluster-port
   std::string client_announce;   // where clients reach this one; empty: bind and port
   std::string sentinel_master_name;
   bool sentinel_roles = false;
   bool cluster_one_master = false;
   std::vector<std::string> cluster_nodes;  // cluster addresses of all nodes
-  bool bootstrap = false;
+  bool bootstrap = false;                  // refused at the start
   int64_t bootstrap_wait_ms = 0;
   std::vector<std::string> join;       // cluster addresses of nodes to join
   uint64_t cluster_snapshot_rate = 0;  // bytes a second, of each core
@@ -317,19 +318,20 @@ enum class OptionType { kInteger, kMemory, kMemoryOrPercent, kBool, kEnum, kStri
 
 // Properties of an option, or-ed together.
 enum OptionFlags : uint32_t {
-  kAtStart = 0,         // read when the process starts; CONFIG SET refuses another value
-  kRuntime = 1 << 0,    // CONFIG SET may change it
-  kListener = 1 << 1,   // a change needs the listening sockets to be opened anew
-  kRedisOnly = 1 << 2,  // for Redis's tools: in CONFIG only, not in the file and --help
-  kHidden = 1 << 3,     // CONFIG GET shows it only when it is named exactly
-  kSecret = 1 << 4,     // its value belongs in no log, MONITOR or SLOWLOG
-  kInert = 1 << 5,      // has no effect; its meaning says why
-  kList = 1 << 6,       // several values separated by blanks
-  kShared = 1 << 7,     // in a cluster CONFIG SET changes it on all nodes
-  kTls = 1 << 8,        // setting it, to the same value as well, has certificates read anew
-  kNeeded = 1 << 9,     // fixed, and who wants another value must not be served without it
-  kFounding = 1 << 10,  // kShared, and a node's own value counts only when it founds a cluster
-  kOfUser = 1 << 11,    // a rule of the default user, so CONFIG SET changes it on all nodes, too
+  kAtStart = 0,           // read when the process starts; CONFIG SET refuses another value
+  kRuntime = 1 << 0,      // CONFIG SET may change it
+  kListener = 1 << 1,     // a change needs the listening sockets to be opened anew
+  kRedisOnly = 1 << 2,    // for Redis's tools: in CONFIG only, not in the file and --help
+  kHidden = 1 << 3,       // CONFIG GET shows it only when it is named exactly
+  kSecret = 1 << 4,       // its value belongs in no log, MONITOR or SLOWLOG
+  kInert = 1 << 5,        // has no effect; its meaning says why
+  kList = 1 << 6,         // several values separated by blanks
+  kShared = 1 << 7,       // in a cluster CONFIG SET changes it on all nodes
+  kTls = 1 << 8,          // setting it, to the same value as well, has certificates read anew
+  kNeeded = 1 << 9,       // fixed, and who wants another value must not be served without it
+  kFounding = 1 << 10,    // kShared, and a node's own value counts only when it founds a cluster
+  kOfUser = 1 << 11,      // a rule of the default user, so CONFIG SET changes it on all nodes, too
+  kUnreadable = 1 << 12,  // kSecret, and CONFIG GET doesn't show it either
 };
 
 // How a kSpecial option is read and printed. `set` null: the value follows from other options or

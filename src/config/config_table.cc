@@ -384,13 +384,19 @@ constexpr Option kOptions[] = {
      .max = 65535, .field = &Config::cluster_port},
     {.section = kCluster, .name = "cluster-secret", .type = OptionType::kString,
      .default_value = "",
-     .meaning = "What the nodes of a cluster must share to talk to each other. It is never sent.",
-     .flags = kSecret, .field = &Config::cluster_secret},
+     .meaning = "What the nodes of a cluster must share to talk to each other; needed with a "
+                "cluster-port. It is never sent, and CONFIG GET doesn't show it.",
+     .flags = kSecret | kUnreadable, .field = &Config::cluster_secret},
     {.section = kCluster, .name = "cluster-secret-previous", .type = OptionType::kString,
      .default_value = "",
      .meaning = "The cluster-secret before this one. It is accepted, too, so that nodes can get a "
                 "new secret one after the other. Leave it out when all have it.",
-     .flags = kSecret, .field = &Config::cluster_secret_previous},
+     .flags = kSecret | kUnreadable, .field = &Config::cluster_secret_previous},
+    {.section = kCluster, .name = "cluster-encryption", .type = OptionType::kBool,
+     .default_value = "yes",
+     .meaning = "Whether links between nodes are encrypted with a key from cluster-secret. A link is "
+                "plain only if both nodes say no. With tls-cluster, certificates are used instead.",
+     .field = &Config::cluster_encryption},
     {.section = kCluster, .name = "cluster-announce", .type = OptionType::kSpecial,
      .default_value = "",
      .meaning = "The address or name, and the port, at which other nodes reach this one, where that "
@@ -424,13 +430,13 @@ constexpr Option kOptions[] = {
                 "belongs to one. A node without data joins the cluster of the others.",
      .flags = kList, .field = SpecialField{SetClusterNodes, GetClusterNodes}},
     {.section = kCluster, .name = "bootstrap", .type = OptionType::kBool, .default_value = "no",
-     .meaning = "Found a new cluster of this one node, with the data that it has; for the first "
-                "start only. Ignored once the node belongs to a cluster.",
-     .field = &Config::bootstrap},
+     .meaning = "yes is refused, since it could found a second cluster at any later start. Run "
+                "holdfast --found DIR once instead.",
+     .flags = kRedisOnly, .field = &Config::bootstrap},
     {.section = kCluster, .name = "bootstrap-wait", .type = OptionType::kInteger,
      .default_value = "2500", .unit = "milliseconds",
-     .meaning = "How long a node with bootstrap and without data listens before it founds a "
-                "cluster. Nodes of an earlier one dial its address at least every two seconds; it "
+     .meaning = "How long a node without data listens before it founds a cluster by itself. "
+                "Nodes of an earlier one dial its address at least every two seconds; it "
                 "joins them then.",
      .max = 600000, .field = &Config::bootstrap_wait_ms},
     {.section = kCluster, .name = "join", .type = OptionType::kSpecial, .default_value = "",

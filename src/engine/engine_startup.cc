@@ -67,7 +67,7 @@ Status Engine::Load(const EnterCluster& enter) {
       storage::PosixFileSystem(), config_.dir,
       std::min(kMaxBallastBytes, config_.disk_reserve_bytes / 2));
   storage::FileSystem* fs = disk_room_->files();
-  if (config_.bootstrap || !config_.cluster_nodes.empty() || !config_.join.empty()) {
+  if (!config_.cluster_nodes.empty() || !config_.join.empty()) {
     RETURN_IF_ERROR(ForgetEmptyNode(fs, config_.dir).status());
   }
   Result<storage::DataDirectory> directory = storage::OpenDataDirectory(

@@ -252,6 +252,13 @@ void Connection::BeginTls(std::unique_ptr<TlsStream> stream) {
   tls_->speaks_first = !tls_->stream->accepts();
 }
 
+void Connection::StartTls(std::unique_ptr<TlsStream> tls) {
+  if (closing()) return;
+  CHECK(tls_ == nullptr && queue_.empty() && ring_ == nullptr);
+  BeginTls(std::move(tls));
+  UpdateWatch();
+}
+
 void Connection::HandleHandshake() {
   // The event comes again with the next turn.
   if (!loop_->MayHandshake()) return;

@@ -141,6 +141,9 @@ class Connection {
   // -1 when closed.
   int fd() const { return socket_.fd(); }
 
+  // Encrypts what is written and read from now on, beginning with the handshake. Ignored when
+  // closing. REQUIRES: the connection is plain, and no bytes are pending or in a ring.
+  void StartTls(std::unique_ptr<TlsStream> tls);
   // Null for plain text.
   const TlsStream* tls() const { return tls_ == nullptr ? nullptr : tls_->stream.get(); }
 

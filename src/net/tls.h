@@ -193,6 +193,7 @@ class TlsStream {
   size_t SendBatch(Batch* batch);
 
   ssl_st* const ssl_;
+  std::unique_ptr<std::string> shared_key_;  // null with certificates
   int fd_ = -1;
   int io_error_ = 0;         // errno of the last system call that failed
   bool eof_ = false;         // the socket's
@@ -237,6 +238,9 @@ class TlsContext {
   // The certificate's address or name doesn't matter: transport/hello.h finds out which node it is.
   std::unique_ptr<TlsStream> AcceptPeer() const;
   std::unique_ptr<TlsStream> DialPeer() const;
+  // For two ends that know the same key, which takes the place of certificates.
+  static std::unique_ptr<TlsStream> AcceptWithSharedKey(std::string key);
+  static std::unique_ptr<TlsStream> DialWithSharedKey(std::string key);
   // A health check dials the server of these options. It shows the server's certificate, if the
   // options name one, and looks at none, because it tells no secrets. Blocks on the disk.
   static Result<std::unique_ptr<TlsStream>> DialItself(const TlsOptions& options);
@@ -259,6 +263,7 @@ class TlsContext {
  private:
   TlsContext() = default;
   static std::unique_ptr<TlsStream> Stream(ssl_ctx_st* context, bool accepts, int verify);
+  static std::unique_ptr<TlsStream> StreamWithSharedKey(std::string key, bool accepts);
 
   ssl_ctx_st* server_ = nullptr;
   ssl_ctx_st* client_ = nullptr;  // null unless options.peers

@@ -8,12 +8,14 @@
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
 
+#include <cstdio>
 #include <cstring>
 #include <ctime>
 #include <sstream>
 #include <string>
 #include <utility>
 
+#include "base/check.h"
 #include "base/numbers.h"
 #include "net/openssl_text.h"
 #include "net/tls.h"
@@ -225,6 +227,33 @@ int AcceptAddressAsCommonName(int is_sound, X509_STORE_CTX* store) {
   return is_named ? 1 : 0;
 }
 
+// Callbacks of streams that have their shared key as their app data. They return its size.
+unsigned GiveSharedKey(SSL* ssl, const char*, unsigned char* into, unsigned room) {
+  const auto& key = *static_cast<const std::string*>(SSL_get_app_data(ssl));
+  CHECK(!key.empty() && key.size() <= room);
+  std::memcpy(into, key.data(), key.size());
+  return static_cast<unsigned>(key.size());
+}
+
+unsigned OfferSharedKey(SSL* ssl, const char*, char* name, unsigned name_room, unsigned char* into,
+                        unsigned room) {
+  std::snprintf(name, name_room, "holdfast");
+  return GiveSharedKey(ssl, name, into, room);
+}
+
+SSL_CTX* NewContextForSharedKeys() {
+  // OpenSSL takes such a key for the suites with SHA-256 only.
+  const TlsOptions options{.protocols = "TLSv1.3", .ciphersuites = "TLS_AES_128_GCM_SHA256"};
+  Result<ContextPtr> made = NewContext(options);
+  CHECK_MSG(made.ok(), "OpenSSL has no TLS 1.3 with AES-GCM");
+  SSL_CTX* const context = made.value().release();
+  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_num_tickets(context, 0);
+  SSL_CTX_set_psk_server_callback(context, GiveSharedKey);
+  SSL_CTX_set_psk_client_callback(context, OfferSharedKey);
+  return context;
+}
+
 }  // namespace
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::Build(const TlsOptions& options) {
@@ -324,6 +353,26 @@ std::unique_ptr<TlsStream> TlsContext::AcceptPeer() const {
 std::unique_ptr<TlsStream> TlsContext::DialPeer() const {
   CHECK(client_ != nullptr);
   return Stream(client_, false, SSL_VERIFY_PEER);
+}
+
+std::unique_ptr<TlsStream> TlsContext::StreamWithSharedKey(std::string key, bool accepts) {
+  // Never freed: it has to outlive every stream.
+  static SSL_CTX* const context = NewContextForSharedKeys();
+  // The context trusts no CA. So a dialer refuses a peer that shows a certificate instead of the
+  // key.
+  std::unique_ptr<TlsStream> stream =
+      Stream(context, accepts, accepts ? SSL_VERIFY_NONE : SSL_VERIFY_PEER);
+  stream->shared_key_ = std::make_unique<std::string>(std::move(key));
+  SSL_set_app_data(stream->ssl_, stream->shared_key_.get());
+  return stream;
+}
+
+std::unique_ptr<TlsStream> TlsContext::AcceptWithSharedKey(std::string key) {
+  return StreamWithSharedKey(std::move(key), /*accepts=*/true);
+}
+
+std::unique_ptr<TlsStream> TlsContext::DialWithSharedKey(std::string key) {
+  return StreamWithSharedKey(std::move(key), /*accepts=*/false);
 }
 
 Result<std::unique_ptr<TlsStream>> TlsContext::DialItself(const TlsOptions& options) {

@@ -210,7 +210,7 @@ class Words {
 
   bool HasNext() const { return at_ + 1 < words_.size() && !words_[at_ + 1].starts_with("--"); }
 
-  // "--bootstrap", with nothing behind it but a file or other flags.
+  // "--tls-cluster", with nothing behind it but a file or other flags.
   bool StandsAlone(const Option& option) const {
     if (option.type != engine::OptionType::kBool) return false;
     bool yes;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "cluster/members/marks.h"
 #include "cluster/meta/reading.h"
 #include "cluster/meta/users.h"
 #include "commands/table.h"
@@ -179,6 +180,36 @@ void CheckReadable(const engine::Config& config, Faults* faults) {
 
 }  // namespace
 
+Status CheckClusterSecret(const engine::Config& config) {
+  if (!config.cluster_secret.empty()) return Status::Ok();
+  return Contradiction(
+      "cluster-port needs a cluster-secret, or any program could join and read all keys: give all "
+      "nodes the same one, such as the output of `openssl rand -hex 16`");
+}
+
+Status CheckMarks(const engine::Config& config) {
+  RETURN_IF_ERROR(cluster::CheckIsNotRemoved(config.dir));
+  // A directory that can't be read has a better error later.
+  const Result<bool> is_founder = cluster::IsMarkedAsFounder(config.dir);
+  if (!is_founder.ok()) return Status::Ok();
+  if (is_founder.value()) {
+    if (config.cluster_port != 0) return Status::Ok();
+    return Contradiction(
+        "the node of " + config.dir +
+        " is to found a cluster: set cluster-port, or delete the file `found` there");
+  }
+  // It may be a founder that has lost its disk, and would grant its cluster's locks again.
+  std::error_code error;
+  const bool is_new = !fs::exists(fs::path(config.dir) / "wal", error);
+  if (is_new && config.cluster_port != 0 && config.cluster_nodes.empty() && config.join.empty()) {
+    return Contradiction(
+        "this node is new and has a cluster-port, but no cluster to enter: set cluster-nodes or "
+        "join. To found a new one instead, run once: holdfast --found " +
+        config.dir);
+  }
+  return Status::Ok();
+}
+
 Status CheckTogether(const engine::Config& config) {
   // Later CONFIG SET may close all doors for a while, as in Redis.
   if (!config.HasClientPort() && config.unixsocket.empty()) {
@@ -194,19 +225,20 @@ Status CheckTogether(const engine::Config& config) {
   }
   RETURN_IF_ERROR(CheckDisabledCommands(config));
   RETURN_IF_ERROR(CheckPorts(config));
+  if (config.bootstrap) {
+    return Contradiction(
+        "bootstrap could found a second cluster at any later start: take it out. A node that "
+        "belongs to a cluster doesn't need it. To found one, run once: holdfast --found " +
+        config.dir);
+  }
   if (config.cluster_port == 0) {
     if (!config.standby_zones.empty() || !config.no_leader_zones.empty()) {
       return Contradiction("standby-zones and no-leader-zones need a cluster-port");
     }
-    if (!config.bootstrap && config.join.empty() && config.cluster_nodes.empty()) {
-      return Status::Ok();
-    }
-    return Contradiction("cluster-nodes, bootstrap and join need a cluster-port");
+    if (config.join.empty() && config.cluster_nodes.empty()) return Status::Ok();
+    return Contradiction("cluster-nodes and join need a cluster-port");
   }
-  if (!config.cluster_secret_previous.empty() && config.cluster_secret.empty()) {
-    return Contradiction(
-        "cluster-secret-previous is the one before cluster-secret, which is not set: set it, too");
-  }
+  RETURN_IF_ERROR(CheckClusterSecret(config));
   if (config.heartbeat_interval_ms * 2 > config.election_timeout_ms) {
     return Contradiction(
         "cluster-heartbeat-interval must be at most half of cluster-election-timeout");
@@ -277,7 +309,8 @@ void RemarkOnPlaces(const engine::Config& config, Faults* faults) {
 
 void CheckAll(const engine::Config& config, Faults* faults) {
   cluster::UserMap users;
-  (void)faults->Note(CheckTogether(config));
+  const Status together = CheckTogether(config);
+  (void)faults->Note(together.ok() ? CheckMarks(config) : together);
   for (const std::string& host : config.bind) (void)faults->Note(CheckAddress(config, host));
   (void)faults->Note(ReadCertificates(config).status());
   (void)faults->Note(cluster::ReadOwnUsers(commands::Table(), config, &users));

@@ -9,6 +9,11 @@ namespace holdfast::server {
 
 // Whether the options fit together. Looks at nothing else.
 Status CheckTogether(const engine::Config& config);
+// The part of that which a tool needs, too, if it uses the cluster port.
+Status CheckClusterSecret(const engine::Config& config);
+// Whether the data directory and its marks (cluster/members/marks.h) allow a start with these
+// options.
+Status CheckMarks(const engine::Config& config);
 
 // Remarks on options that have no effect without others.
 void RemarkOnUnused(const engine::Config& config, Faults* faults);

@@ -382,7 +382,7 @@ Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* c
   return loaded;
 }
 
-Result<std::string> RewriteText(std::string_view old_text, const Config& present) {
+Result<std::string> RewriteText(std::string_view old_text, const Config& config) {
   ASSIGN_OR_RETURN(const std::string plain, TextOfConfigFile(old_text, "configuration file"));
   if (IsRedisConf(plain)) {
     return Status::Unsupported(
@@ -394,9 +394,6 @@ Result<std::string> RewriteText(std::string_view old_text, const Config& present
   RETURN_IF_ERROR(entries.status());
 
   const Config defaults;
-  // `bootstrap` is for one start. Left in the file, it could found a second cluster.
-  Config config = present;
-  config.bootstrap = defaults.bootstrap;
   ConfigFileEditor editor(plain);
   std::set<const Option*> named;
   for (const FileEntry& entry : entries.value()) {
@@ -406,7 +403,6 @@ Result<std::string> RewriteText(std::string_view old_text, const Config& present
     // The value as the file has it may be spelled differently ("1024mb") and still be the same.
     Config from_file;
     const bool is_valid = ApplyOption(&from_file, "", *option, entry.value, &faults).ok();
-    config.bootstrap |= from_file.bootstrap;
     if (is_valid && GetOption(from_file, *option) == GetOption(config, *option)) continue;
     editor.ReplaceEntry(entry.line,
                         entry.name + ": " + engine::YamlScalar(FileValue(config, *option)));

@@ -36,12 +36,12 @@ struct LoadedConfig {
 // --check-config there is a line for each fault.
 Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* const* environment);
 
-// CONFIG REWRITE: `old_text`, the content of a configuration file, with the values of `present`.
-// Comments, order, `bootstrap` and what is unchanged stay as they are; changed values are written
+// CONFIG REWRITE: `old_text`, the content of a configuration file, with the values of `config`.
+// Comments, order and what is unchanged stay as they are; changed values are written
 // in place; options that the file doesn't name and that aren't at their default are added at the
 // end. kUnsupported when the result wouldn't read back as that: bytes that YAML can't hold, a file
 // that isn't written one option a line.
-Result<std::string> RewriteText(std::string_view old_text, const engine::Config& present);
+Result<std::string> RewriteText(std::string_view old_text, const engine::Config& config);
 
 // RewriteText on the file at `path`, replaced as a whole: the old content or the new one is there
 // after a crash. Blocks on the disk.

@@ -21,6 +21,8 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "cluster/members/bootstrap.h"
+#include "cluster/members/left_out.h"
+#include "cluster/members/marks.h"
 #include "commands/table.h"
 #include "config/audit.h"
 #include "config/memory_budget.h"
@@ -97,6 +99,7 @@ Status Server::Start() {
   RETURN_IF_ERROR(OpenLog(config.log_level, config.log_file));
   for (const std::string& remark : loaded_.remarks) LogWarning("{}", remark);
   RETURN_IF_ERROR(CheckTogether(config));
+  RETURN_IF_ERROR(CheckMarks(config));
   RETURN_IF_ERROR(TryDoors(config));
   signals_.emplace_back(&loop_, SIGHUP, [this] { Reload(); });
   Result<std::shared_ptr<const net::TlsContext>> certificates = ReadCertificates(config);
@@ -132,12 +135,10 @@ Status Server::Start() {
     if (!cluster_binding_.has_value()) {
       return Status::InvalidArgument("this node belongs to a cluster: cluster-port is needed");
     }
+    RETURN_IF_ERROR(cluster::UnmarkAsFounder(config.dir));
+    RETURN_IF_ERROR(cluster::CheckOldClusterIsLost(
+        config.dir, cluster::Cluster::CredentialsOf(config, engine_->identity(), &tls_)));
     RETURN_IF_ERROR(ListenForNodes());
-    if (config.cluster_secret.empty() && !config.tls_cluster &&
-        !engine::IsLoopback(net::LocalAddress(cluster_socket_.fd()))) {
-      LogWarning(
-          "whoever reaches the cluster port may join and read everything: set cluster-secret");
-    }
     cluster_ =
         std::make_unique<cluster::Cluster>(engine_.get(), config, &tls_, commands::SubscribersOn);
     services_.cluster = cluster_.get();
@@ -371,7 +372,8 @@ Result<std::optional<engine::ClusterEntry>> Server::EnterCluster(const storage::
   // Long enough for a cluster that is being started as a whole.
   constexpr uint64_t kJoinTimeoutMs = 60'000;
   const engine::Config& config = loaded_.config;
-  const bool may_found = config.bootstrap || !config.cluster_nodes.empty();
+  ASSIGN_OR_RETURN(const bool is_founder, cluster::IsMarkedAsFounder(config.dir));
+  const bool may_found = is_founder || !config.cluster_nodes.empty();
   if (!may_found && config.join.empty()) return std::optional<engine::ClusterEntry>();
   if (!may_found && has_data) {
     return Status::InvalidArgument(
@@ -400,15 +402,7 @@ Result<std::optional<engine::ClusterEntry>> Server::EnterCluster(const storage::
     // The founder knows that all nodes are there. Who joins may have come to a smaller cluster.
     entry.value().founders = entry.value().joins ? 2 : config.cluster_nodes.size() / 2 + 1;
   }
-  if (!entry.value().joins) {
-    LogNotice("this node founds a new cluster");
-    if (config.bootstrap && !has_data) {
-      LogWarning(
-          "take `bootstrap` out of the configuration now, or name all nodes in cluster-nodes "
-          "instead: if {} were ever lost, this node might found a second cluster",
-          config.dir);
-    }
-  }
+  if (!entry.value().joins) LogNotice("this node founds a new cluster");
   return std::optional(entry.value());
 }
 

@@ -18,6 +18,7 @@ constexpr std::string_view kImport =
     "To bring in the data of a Redis or Valkey, with its dump.rdb or appendonlydir";
 constexpr std::string_view kImportEtcd = "To take over from an etcd that runs";
 constexpr std::string_view kBackup = "To have a backup, and a new node from it";
+constexpr std::string_view kFound = "To begin a cluster with one node, which others join";
 constexpr std::string_view kRecover =
     "When the majority of a cluster is lost for good, with nodes that are stopped";
 
@@ -66,6 +67,9 @@ constexpr Form kForms[] = {
      "write a whole backup to standard output, for a pipe"},
     {kBackup, "--restore - ...", "read it from standard input; --dir needs room for it, too"},
     {kBackup, "--restore DIR --check", "only check that a backup is whole; DIR may be -"},
+    {kFound, "--found DIR",
+     "mark the data directory, so that its node founds a cluster at its next start, with the data "
+     "that it has"},
     {kRecover, "--inspect DIR...",
      "print how far each node's data is, and which one is the newest"},
     {kRecover,
@@ -105,6 +109,7 @@ constexpr std::pair<std::string_view, std::string_view> kTools[] = {
     {"--check-source", "ask whether a Redis can be followed"},
     {"--import-etcd", "take over from an etcd"},
     {"--backup, --restore", "write a backup, make a node from one"},
+    {"--found", "let a node found a cluster, once"},
     {"--inspect, --recover", "go on after a majority is lost"},
     {"--print-manual", "print a manual page"},
     {"--print-completion", "print the completion for a shell"},

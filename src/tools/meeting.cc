@@ -16,6 +16,7 @@
 #include "net/listener.h"
 #include "net/mailbox.h"
 #include "server/certificates.h"
+#include "server/config_check.h"
 #include "storage/fs/remote_file_system.h"
 #include "transport/peer_listener.h"
 
@@ -204,9 +205,8 @@ class MeetingChair final : public Attendee {
         : link(its_link), mailbox(of_chair) {
       facts = std::move(told);
       facts.path = facts.cluster_address + ':' + facts.path;
-      remote = storage::NewRemoteFileSystem(facts.path, [this](std::string request) {
-        return Ask({kFiles, std::move(request)});
-      });
+      remote = storage::NewRemoteFileSystem(
+          facts.path, [this](std::string request) { return Ask({kFiles, std::move(request)}); });
     }
     storage::FileSystem* files() override { return remote.get(); }
     Status Stage(uint64_t cluster_id) override { return Ask({kStage, {}, cluster_id}).status(); }
@@ -310,6 +310,7 @@ Result<size_t> PlaceInMeeting(const engine::Config& config, std::string_view fla
   };
   if (config.cluster_port == 0)
     return refuse("needs the node's cluster-port: name its configuration by --config");
+  RETURN_IF_ERROR(CheckClusterSecret(config));
   for (const std::string& address : addresses) {
     if (address.find(':') == std::string::npos)
       return refuse("takes addresses with cluster ports, as in 10.0.0.1:16379, not " + address);
@@ -327,14 +328,16 @@ Result<size_t> PlaceInMeeting(const engine::Config& config, std::string_view fla
   return static_cast<size_t>(place - addresses.begin());
 }
 
+Result<transport::Credentials> CredentialsOfTool(const engine::Config& config, net::TlsSlot* tls) {
+  ASSIGN_OR_RETURN(auto certificates, ReadCertificates(config));
+  tls->Set(std::move(certificates));
+  return cluster::Cluster::CredentialsOf(config, {.node_id = RandomSeed() | 1}, tls);
+}
+
 Status Meet(const engine::Config& config, const std::vector<std::string>& addresses,
             const std::string& terms, offline::Draft* own, Agenda agenda) {
-  auto certificates = ReadCertificates(config);
-  RETURN_IF_ERROR(certificates.status());
   net::TlsSlot tls;
-  tls.Set(std::move(certificates).value());
-  transport::Credentials credentials =
-      cluster::Cluster::CredentialsOf(config, {.node_id = RandomSeed() | 1}, &tls);
+  ASSIGN_OR_RETURN(transport::Credentials credentials, CredentialsOfTool(config, &tls));
   credentials.self.data_format = kMeetingFormat;
   own->facts.cluster_address = credentials.self.cluster_address;
   std::string all = "holdfast " + std::string(engine::kVersion) + ' ' + terms;

@@ -13,6 +13,7 @@
 #include "base/status.h"
 #include "config/config.h"
 #include "offline/draft.h"
+#include "transport/hello.h"
 
 namespace holdfast::server {
 
@@ -20,6 +21,9 @@ namespace holdfast::server {
 // would keep the node from the meeting, before it begins any long work.
 Result<size_t> PlaceInMeeting(const engine::Config& config, std::string_view flag,
                               const std::vector<std::string>& addresses);
+
+// How a tool proves itself to nodes. `tls` gets the certificates, and must outlive the result.
+Result<transport::Credentials> CredentialsOfTool(const engine::Config& config, net::TlsSlot* tls);
 
 // Prints at every node.
 using SayToAll = absl::FunctionRef<Status(const std::string& text)>;

@@ -8,11 +8,14 @@
 #include <cstdio>
 #include <filesystem>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/log.h"
+#include "cluster/members/left_out.h"
+#include "cluster/members/marks.h"
 #include "server/config_loader.h"
 #include "tools/meeting.h"
 #include "tools/recover_text.h"
@@ -151,7 +154,22 @@ Result<offline::Recovery> RecoverDrafts(const ToolCall& call, offline::Drafts dr
   return offline::Recover(drafts, options, *SystemClock());
 }
 
-Status ReportAndCommit(const ToolCall& call, offline::Drafts drafts, SayToAll say) {
+// A rehearsal leaves the old cluster alone, and so leaves no node out.
+cluster::LeftOut LeftOutBy(const offline::Recovery& recovery) {
+  if (recovery.is_rehearsal) return {};
+  std::set<std::vector<raft::NodeId>> voters;
+  for (const offline::NodeSummary& node : recovery.nodes) {
+    for (const offline::GroupState& group : node.groups) {
+      if (!group.has_left && !group.members.voters.empty()) voters.insert(group.members.voters);
+    }
+  }
+  return {.cluster_id = recovery.old_cluster_id,
+          .nodes = {recovery.removed.begin(), recovery.removed.end()},
+          .voters = {voters.begin(), voters.end()}};
+}
+
+Status ReportAndCommit(const ToolCall& call, const transport::Credentials& credentials,
+                       offline::Drafts drafts, SayToAll say) {
   const offline::Drafts members = call.survivors.empty() ? drafts.first(1) : drafts;
   const std::string start =
       members.size() == 1 ? "Start it as ever, with its cluster-port, and let new nodes join it.\n"
@@ -162,11 +180,23 @@ Status ReportAndCommit(const ToolCall& call, offline::Drafts drafts, SayToAll sa
   const Result<offline::Recovery> recovery = RecoverDrafts(call, drafts);
   RETURN_IF_ERROR(recovery.status());
   RETURN_IF_ERROR(say(DescribeRecovery(recovery.value())));
+  const cluster::LeftOut left_out = LeftOutBy(recovery.value());
+  if (const std::string running = cluster::RunningMajority(left_out, credentials);
+      !running.empty()) {
+    return Status::InvalidArgument(
+        "nothing was changed, since the old cluster runs at " + running +
+        ", and may have newer data. To give that up, stop those nodes first. To test a recovery "
+        "beside them, add --rehearsal");
+  }
   if (!call.yes) {
     return Status::InvalidArgument(
         call.recovery.is_rehearsal
             ? "nothing was changed. To take these directories out of their cluster, add --yes"
             : "nothing was changed. If the other nodes are lost for good, say so with --yes");
+  }
+  for (offline::Draft* const member : members) {
+    RETURN_IF_ERROR(cluster::UnmarkAsRemoved(member->files(), member->facts.path));
+    RETURN_IF_ERROR(cluster::StoreLeftOut(member->files(), member->facts.path, left_out));
   }
   const Status committed = offline::Commit(members, recovery.value().cluster_id);
   if (committed.ok()) return say(DescribeNewCluster(recovery.value()) + start);
@@ -184,7 +214,7 @@ Status RecoverIntoOne(const ToolCall& call) {
     RETURN_IF_ERROR(draft.status());
     drafts.push_back(owned.emplace_back(std::move(draft).value()).get());
   }
-  const Status status = ReportAndCommit(call, drafts, SayHere);
+  const Status status = ReportAndCommit(call, {}, drafts, SayHere);
   if (call.yes) RETURN_IF_ERROR(GiveToOwner(call.directories[0]));
   return status;
 }
@@ -203,9 +233,12 @@ Status RecoverInPlace(const ToolCall& call, const char* const* environment) {
                   call.recovery.is_rehearsal ? " --rehearsal" : "",
                   call.recovery.sequence_leap.value_or(offline::kDefaultSequenceLeap),
                   call.missing_from.empty() ? "" : " --missing-from ", call.missing_from);
-  const Status status = Meet(
-      config, call.survivors, terms, own.value().get(),
-      [&call](offline::Drafts drafts, SayToAll say) { return ReportAndCommit(call, drafts, say); });
+  net::TlsSlot tls;
+  ASSIGN_OR_RETURN(const transport::Credentials credentials, CredentialsOfTool(config, &tls));
+  const auto agenda = [&](offline::Drafts drafts, SayToAll say) {
+    return ReportAndCommit(call, credentials, drafts, say);
+  };
+  const Status status = Meet(config, call.survivors, terms, own.value().get(), agenda);
   if (call.yes) RETURN_IF_ERROR(GiveToOwner(config.dir));
   return status;
 }

@@ -16,6 +16,7 @@
 #include "tools/backup_tool.h"
 #include "tools/copy/check_source_tool.h"
 #include "tools/copy/copy_tool.h"
+#include "tools/found_tool.h"
 #include "tools/import/etcd_import_tool.h"
 #include "tools/import/import_tool.h"
 #include "tools/manual_tool.h"
@@ -32,6 +33,7 @@ std::optional<int> RunTool(int argc, char** argv) {
   if (HelpTopic(argc, argv).has_value()) return std::nullopt;
   if (const std::optional<int> code = RunManualTool(argc, argv)) return code;
   if (const std::optional<int> code = RunRecoverTool(argc, argv, environ)) return code;
+  if (const std::optional<int> code = RunFoundTool(argc, argv)) return code;
   if (const std::optional<int> code = RunPingTool(argc, argv, environ)) return code;
   if (const std::optional<int> code = RunEtcdImportTool(argc, argv)) return code;
   if (const std::optional<int> code = RunImportTool(argc, argv, environ)) return code;

@@ -14,7 +14,7 @@ namespace {
 
 constexpr uint32_t kHelloMagic = 0x4c484648;  // "HFHL"
 
-enum class Role : char { kDialer = 'D', kAcceptor = 'A' };
+enum class Role : char { kDialer = 'D', kAcceptor = 'A', kKey = 'K' };
 
 std::string Mac(std::string_view secret, Role role, std::string_view dialer_hello,
                 std::string_view acceptor_hello) {
@@ -35,9 +35,8 @@ Status MalformedHello() { return Status::Corruption("not the hello of a Holdfast
 
 Status OneSecret(const Hello& own, const Hello& peer) {
   if (own.has_secret == peer.has_secret) return Status::Ok();
-  return Status::InvalidArgument(own.has_secret
-                                     ? "a cluster secret is set here, and none on the peer"
-                                     : "no cluster secret is set here, and one on the peer");
+  return Status::InvalidArgument(
+      std::string(own.has_secret ? kPeerLacksSecret : kOnlyPeerHasSecret));
 }
 
 Status WrongSecret() { return Status::InvalidArgument("the cluster secrets are not the same"); }
@@ -49,7 +48,8 @@ constexpr size_t kHintBytes = 8;
 std::string MakeNonce(const Credentials& credentials) {
   std::string nonce;
   AppendFixed64(&nonce, credentials.run);
-  nonce += RandomBytes(kNonceBytes - kRunBytes - kHintBytes);
+  nonce.push_back(credentials.allows_plain ? 1 : 0);
+  nonce += RandomBytes(kNonceBytes - nonce.size() - kHintBytes);
   const std::string& secret = credentials.secret;
   return nonce + (secret.empty() ? RandomBytes(kHintBytes)
                                  : HmacSha256(secret, 'N' + nonce).substr(0, kHintBytes));
@@ -89,12 +89,28 @@ bool AreParted(const Hello& dialer, const Hello& acceptor) {
          CheckProtocols(dialer, acceptor).ok();
 }
 
-Hello Introduce(const Credentials& credentials) {
+bool LacksSecret(const Credentials& credentials, raft::NodeId member) {
+  return credentials.without_secret != nullptr && credentials.without_secret->Has(member);
+}
+
+bool IsOldMemberWithoutSecret(const Credentials& credentials, const Hello& peer) {
+  return !peer.has_secret && peer.protocol_max < kProtocolWithEncryptedLinks &&
+         peer.cluster_id == credentials.self.cluster_id && LacksSecret(credentials, peer.node_id);
+}
+
+Hello Introduce(const Credentials& credentials, bool omits_secret) {
   Hello self = credentials.self;
   CHECK(self.node_id != raft::kNoNode && self.core_index < self.cores && self.cores <= kMaxCores);
-  self.has_secret = !credentials.secret.empty();
+  self.has_secret = !credentials.secret.empty() && !omits_secret;
   self.nonce = MakeNonce(credentials);
   return self;
+}
+
+// Both ends come to the same result. The macs cover both hellos, so nobody between can change it.
+bool NeedsSharedKey(const Credentials& credentials, const Hello& own, const Hello& peer) {
+  if (credentials.tls != nullptr || !own.has_secret) return false;
+  if (std::min(own.protocol_max, peer.protocol_max) < kProtocolWithEncryptedLinks) return false;
+  return own.nonce[kRunBytes] != 1 || peer.nonce[kRunBytes] != 1;
 }
 
 }  // namespace
@@ -216,8 +232,28 @@ uint16_t AgreedProtocol(const Hello& own, const Hello& peer) {
   return agreed;
 }
 
+bool MembersWithoutSecret::Has(raft::NodeId member) const {
+  const std::lock_guard lock(mutex_);
+  return members_.contains(member);
+}
+
+void MembersWithoutSecret::Note(raft::NodeId member, bool lacks_secret) {
+  const std::lock_guard lock(mutex_);
+  if (lacks_secret && !has_ended_) {
+    members_.insert(member);
+  } else {
+    members_.erase(member);
+  }
+}
+
+void MembersWithoutSecret::End() {
+  const std::lock_guard lock(mutex_);
+  has_ended_ = true;
+  members_.clear();
+}
+
 std::string DialerHandshake::Start(raft::NodeId expected) {
-  self_ = Introduce(*credentials_);
+  self_ = Introduce(*credentials_, LacksSecret(*credentials_, expected));
   self_.expected_node_id = expected;
   self_bytes_ = EncodeHello(self_);
   return self_bytes_;
@@ -233,19 +269,34 @@ Result<std::string> DialerHandshake::OnAnswer(std::string_view answer) {
     return EqualInConstantTime(answer.substr(peer_bytes.size()),
                                Mac(secret, Role::kAcceptor, self_bytes_, peer_bytes));
   };
-  const std::string* secret = &credentials_->secret;
-  if (!proves(*secret)) {
-    secret = &credentials_->previous_secret;
-    if (secret->empty() || !proves(*secret)) return WrongSecret();
+  std::string secret = self_.has_secret ? credentials_->secret : "";
+  if (!proves(secret)) {
+    secret = credentials_->previous_secret;
+    if (secret.empty() || !proves(secret)) return WrongSecret();
+  }
+  const bool omits_secret = !self_.has_secret && !credentials_->secret.empty();
+  if (omits_secret && !IsOldMemberWithoutSecret(*credentials_, peer_)) {
+    return Status::InvalidArgument(std::string(kPeerLacksSecret));
   }
   if (!AreParted(self_, peer_)) RETURN_IF_ERROR(Authorize(*credentials_, self_, peer_));
-  return Mac(*secret, Role::kDialer, self_bytes_, peer_bytes);
+  if (NeedsSharedKey(*credentials_, self_, peer_)) {
+    shared_key_ = Mac(secret, Role::kKey, self_bytes_, peer_bytes);
+  }
+  return Mac(secret, Role::kDialer, self_bytes_, peer_bytes);
+}
+
+void DialerHandshake::OnRefusal(std::string_view error) const {
+  MembersWithoutSecret* const members = credentials_->without_secret;
+  // Only members are dialed by their ids.
+  if (members == nullptr || self_.expected_node_id == raft::kNoNode) return;
+  if (error.ends_with(kOnlyPeerHasSecret)) members->Note(self_.expected_node_id, true);
+  if (error.ends_with(kPeerLacksSecret)) members->Note(self_.expected_node_id, false);
 }
 
 Result<std::string> AcceptorHandshake::OnHello(std::string_view hello) {
   peer_bytes_ = hello;
   RETURN_IF_ERROR(DecodeHello(hello, &peer_));
-  self_ = Introduce(*credentials_);
+  self_ = Introduce(*credentials_, IsOldMemberWithoutSecret(*credentials_, peer_));
   // At once, since an older dialer would give up by itself, and its log would name no remedy.
   RETURN_IF_ERROR(CheckProtocols(self_, peer_));
   RETURN_IF_ERROR(OneSecret(self_, peer_));
@@ -253,7 +304,10 @@ Result<std::string> AcceptorHandshake::OnHello(std::string_view hello) {
   self_bytes_ = EncodeHello(self_);
   const std::string& previous = credentials_->previous_secret;
   const bool has_previous = !previous.empty() && !HintsAt(peer_.nonce, credentials_->secret);
-  secret_ = has_previous ? previous : credentials_->secret;
+  if (self_.has_secret) secret_ = has_previous ? previous : credentials_->secret;
+  if (NeedsSharedKey(*credentials_, self_, peer_)) {
+    shared_key_ = Mac(secret_, Role::kKey, peer_bytes_, self_bytes_);
+  }
   return self_bytes_ + Mac(secret_, Role::kAcceptor, peer_bytes_, self_bytes_);
 }
 

@@ -5,6 +5,7 @@
 //     RAFT.HELLO <hello>                            ──────▶
 //                                                   ◀──────   $ <hello><mac of the acceptor>
 //     checks the mac, the versions, who it is
+//     TLS 1.3 with a shared key, from here on       ◀─────▶
 //     RAFT.AUTH <mac of the dialer>                 ──────▶
 //                                                             checks the mac, the versions, who it
 //                                                             is, whether it may come
@@ -15,10 +16,14 @@
 //
 // mac(role) = HMAC-SHA256(secret, role ('D' or 'A'), length and bytes of the dialer's hello, of the
 // acceptor's hello). The role keeps a node from answering with the other's own mac, and the nonces
-// make recordings worthless. The handshake doesn't encrypt or protect what follows it, and any
-// machine that can dial may guess a weak secret offline. TLS solves both: with Credentials::tls all
-// of the above is encrypted, and a peer can't send its hello without a certificate of the cluster's
-// CA. The secret is still needed, because the CA may have signed certificates for other uses, too.
+// make recordings worthless. Any machine that can dial may guess a weak secret offline.
+//
+// The shared key is the same HMAC with the role 'K'. So a stream belongs to these two hellos, and
+// needs no certificate. There is none if both hellos allow a plain link, or one is of 0.5.0.
+//
+// With Credentials::tls, all of the above is encrypted by certificates instead, and a peer can't
+// send its hello without one of the cluster's CA. The secret is still needed, because the CA may
+// have signed certificates for other uses, too.
 //
 // While a cluster gets a new secret, node by node, nodes know the previous one, too. The acceptor
 // has to prove one of them first. So the dialer's nonce ends with a hint at the dialer's secret, an
@@ -28,6 +33,8 @@
 // The nonce begins with a number that names the process, the same in all of its handshakes. So two
 // processes with one node's id are told apart from one that has dialed itself or started again: one
 // of the two data directories is a copy, and its node isn't let in while the other one is linked.
+// The byte after that number is 1 if the node allows a plain link. It stands there because 0.5.0
+// refuses a hello with a new field.
 //
 // hello, all integers little-endian:
 //   u32 magic "HFHL" | u16 protocol min, max | u32 data format | u8 1 with a secret, 0 without |
@@ -38,6 +45,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -54,6 +63,12 @@ inline constexpr std::string_view kAuthCommand = "RAFT.AUTH";
 inline constexpr std::string_view kFrameCommand = "RAFT.FRAME";
 // Begins the refusal of a node whose data directory was copied; others begin with ERR.
 inline constexpr std::string_view kCopiedError = "COPIED ";
+
+// The refusals of a node that has no secret, and of one that has.
+inline constexpr std::string_view kOnlyPeerHasSecret =
+    "no cluster secret is set here, and one on the peer";
+inline constexpr std::string_view kPeerLacksSecret =
+    "a cluster secret is set here, and none on the peer";
 
 inline constexpr size_t kNonceBytes = 32;
 inline constexpr size_t kMaxAddressBytes = 256;
@@ -100,18 +115,36 @@ Status AlreadyLinked(raft::NodeId node, const std::string& address);
 // The highest version that both speak. REQUIRES: CheckPeer(own, peer).ok()
 uint16_t AgreedProtocol(const Hello& own, const Hello& peer);
 
+// The members that still run 0.5.0 without a secret, while their cluster is upgraded. That release
+// refuses a peer that has one, so links to them have none. A member counts only after the node at
+// its address has said so to a dialer: its id alone lets no stranger in. Any thread.
+class MembersWithoutSecret {
+ public:
+  bool Has(raft::NodeId member) const;
+  void Note(raft::NodeId member, bool lacks_secret);
+  // All members have a secret, for good.
+  void End();
+
+ private:
+  mutable std::mutex mutex_;
+  std::set<raft::NodeId> members_;
+  bool has_ended_ = false;
+};
+
 // What either side of the handshake needs.
 struct Credentials {
   Hello self;                   // without nonce
   uint64_t run = 0;             // a random number of this process; 0: it tells none
   std::string secret;           // empty: none, and then the peer must have none
   std::string previous_secret;  // accepted, too; empty: none
+  bool allows_plain = false;    // the link isn't encrypted if the peer allows that, too
+  MembersWithoutSecret* without_secret = nullptr;  // null: there are none
   // Decides about a peer that has proven to know the secret and passed CheckPeer, on either side:
   // refuses removed nodes, and others that the engine doesn't want. The text reaches the other
   // side's log. Empty: any such peer is accepted. Called on the thread of the loop that shakes
   // hands, and mustn't touch links.
   std::function<Status(const Hello& peer)> authorize;
-  // What encrypts connections and knows the CA; null: they are plain. Outlives all of them.
+  // The certificates that encrypt connections; null: the secret does. Outlives all of them.
   const net::TlsSlot* tls = nullptr;
 };
 
@@ -126,15 +159,20 @@ class DialerHandshake {
   std::string Start(raft::NodeId expected);
   // Takes the acceptor's answer and gives the argument of RAFT.AUTH.
   Result<std::string> OnAnswer(std::string_view answer);
+  // The acceptor has sent an error instead of its answer. The next handshake may learn from that.
+  void OnRefusal(std::string_view error) const;
 
   const Hello& self() const { return self_; }
   const Hello& peer() const { return peer_; }  // after OnAnswer
+  // The key of what follows the answer; empty: it goes on as it is. After OnAnswer.
+  const std::string& shared_key() const { return shared_key_; }
 
  private:
   const Credentials* const credentials_;
   Hello self_;
   Hello peer_;
   std::string self_bytes_;
+  std::string shared_key_;
 };
 
 class AcceptorHandshake {
@@ -148,6 +186,8 @@ class AcceptorHandshake {
 
   const Hello& self() const { return self_; }
   const Hello& peer() const { return peer_; }  // after OnHello; proven after OnAuth
+  // As the dialer's. After OnHello.
+  const std::string& shared_key() const { return shared_key_; }
 
  private:
   const Credentials* const credentials_;
@@ -156,6 +196,7 @@ class AcceptorHandshake {
   Hello peer_;
   std::string self_bytes_;
   std::string peer_bytes_;
+  std::string shared_key_;
 };
 
 }  // namespace holdfast::transport

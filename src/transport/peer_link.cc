@@ -81,6 +81,7 @@ class PeerLink::Io : public net::ConnectionHandler, public std::enable_shared_fr
     const std::shared_ptr<Io> kept = shared_from_this();
     link_->OnData(bytes);
   }
+  void OnEncrypted() override { link_->OnEncrypted(); }
   void OnDrained() override { link_->WritePieces(); }
   void OnClosed(net::CloseReason reason) override {
     link_->Close(reason == net::CloseReason::kError && connection_->close_error() == EPROTO
@@ -93,6 +94,7 @@ class PeerLink::Io : public net::ConnectionHandler, public std::enable_shared_fr
     // So that small items overtake large ones. Without it they only take longer.
     (void)connection_->SetUnsentLimit(2 * PieceSender::kPieceBytes);
   }
+  void StartTls(std::unique_ptr<net::TlsStream> tls) { connection_->StartTls(std::move(tls)); }
   // Nothing is called afterwards.
   void Close() { connection_.reset(); }
   void LinkDestroyed() {
@@ -177,6 +179,7 @@ bool PeerLink::OnHandshakeItem(const WireItem& item) {
   if (item.type == WireItem::Type::kError) {
     // Only who has proven to know the secret may say that a directory was copied.
     const Status why = RefusedByPeer(item.body);
+    if (state_ == State::kHello) handshake_.OnRefusal(item.body);
     Close(state_ == State::kAuth ? why : Status::Unsupported(why.message()));
     return false;
   }
@@ -191,9 +194,13 @@ bool PeerLink::OnHandshakeItem(const WireItem& item) {
       Close(Status::Unsupported("it is linked already"));
       return false;
     }
-    protocol_ = AgreedProtocol(handshake_.self(), peer_);
-    state_ = State::kAuth;
-    io_->Write(Command(kAuthCommand, mac.value()).bytes());
+    mac_ = mac.value();
+    if (handshake_.shared_key().empty()) {
+      SendAuth();
+    } else {
+      state_ = State::kEncrypting;
+      io_->StartTls(net::TlsContext::DialWithSharedKey(handshake_.shared_key()));
+    }
     return true;
   }
   if (state_ == State::kAuth && item.type == WireItem::Type::kStatus && item.body == "OK") {
@@ -201,6 +208,21 @@ bool PeerLink::OnHandshakeItem(const WireItem& item) {
   }
   Close(Status::Corruption("what answers there is no Holdfast node"));
   return false;
+}
+
+void PeerLink::OnEncrypted() {
+  if (state_ != State::kEncrypting) return;
+  // These bytes came in clear, and would be taken for the start of an encrypted item.
+  if (io_->reader().pending_bytes() > 0) {
+    return Close(Status::Corruption("the peer goes on before its link is encrypted"));
+  }
+  SendAuth();
+}
+
+void PeerLink::SendAuth() {
+  protocol_ = AgreedProtocol(handshake_.self(), peer_);
+  state_ = State::kAuth;
+  io_->Write(Command(kAuthCommand, mac_).bytes());
 }
 
 bool PeerLink::BecomeUp() {

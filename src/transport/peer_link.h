@@ -1,7 +1,7 @@
 // One connection to one peer, on one core: dialed from here, or accepted and handed here.
 //
-//   dialed:    connecting ─▶ (TLS) ─▶ shaking hands ─▶ up ─▶ down
-//   accepted:                                          up ─▶ down   (peer_listener.h shook hands)
+//   dialed:    connecting ─▶ shaking hands, with TLS ─▶ up ─▶ down
+//   accepted:                                           up ─▶ down   (peer_listener.h shook hands)
 //
 // Items sent in a turn travel as one frame, written by Flush at the turn's end; a frame that has
 // grown to `frame_bytes` is written at once. Large ones travel in pieces (pieces.h), and others
@@ -158,7 +158,7 @@ class PeerLink {
   int64_t up_since_ms() const { return up_since_ms_; }
 
  private:
-  enum class State : uint8_t { kConnecting, kHello, kAuth, kAccepted, kUp, kDown };
+  enum class State : uint8_t { kConnecting, kHello, kEncrypting, kAuth, kAccepted, kUp, kDown };
   class Io;  // the connection's handler; outlives the link when that is destroyed in a callback
 
   void OnConnected(Result<net::Socket> socket);
@@ -167,6 +167,8 @@ class PeerLink {
   // False: read no further.
   bool OnWireItem(const WireItem& item);
   bool OnHandshakeItem(const WireItem& item);
+  void OnEncrypted();
+  void SendAuth();
   bool OnFrame(std::string_view frame);
   // Calls OnUp; false when the handler closed or destroyed the link in it.
   bool BecomeUp();
@@ -198,6 +200,7 @@ class PeerLink {
   std::unique_ptr<net::Connector> connector_;
   std::shared_ptr<Io> io_;
   DialerHandshake handshake_;
+  std::string mac_;      // the argument of RAFT.AUTH
   net::Timer deadline_;  // for connecting, then for the handshake
   net::NextTurn later_;  // OnUp of an accepted link, OnDown after Close
   net::NextTurn more_pieces_;

@@ -47,7 +47,9 @@ class PeerListener::Guest : public net::ConnectionHandler {
     const Status status =
         reader_.Feed(bytes, max, [this](const WireItem& item) { return OnItem(item); });
     if (!status.ok() && !leaving_) Refuse(status);
-    if (!admitted_ || leaving_) return;
+    if (leaving_) return;
+    if (AwaitsTls()) return StartTls();
+    if (!admitted_) return;
     // The peer must not send more before it gets +OK: these bytes would be lost when the connection
     // goes to its core.
     if (reader_.pending_bytes() > 0 || connection_.pending_bytes() > 0) {
@@ -77,7 +79,7 @@ class PeerListener::Guest : public net::ConnectionHandler {
 
  private:
   bool OnItem(const WireItem& item) {
-    if (admitted_ || item.type != WireItem::Type::kCommand) {
+    if (admitted_ || AwaitsTls() || item.type != WireItem::Type::kCommand) {
       Refuse(Status::Corruption("not what a Holdfast node sends its peers"));
     } else if (item.name == kHelloCommand && !introduced_) {
       introduced_ = true;
@@ -98,6 +100,18 @@ class PeerListener::Guest : public net::ConnectionHandler {
       Refuse(Status::Corruption("this is the cluster's port; it wants RAFT.HELLO and RAFT.AUTH"));
     }
     return !leaving_;
+  }
+
+  // The hello is answered, and all that follows has to be encrypted.
+  bool AwaitsTls() const {
+    return !handshake_.shared_key().empty() && connection_.tls() == nullptr;
+  }
+
+  void StartTls() {
+    if (reader_.pending_bytes() > 0 || connection_.pending_bytes() > 0) {
+      return Refuse(Status::Corruption("it goes on before its link is encrypted"));
+    }
+    connection_.StartTls(net::TlsContext::AcceptWithSharedKey(handshake_.shared_key()));
   }
 
   void Admit() {

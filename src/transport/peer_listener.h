@@ -1,6 +1,6 @@
 // The cluster port: accepts connections, shakes hands, and hands each peer to its core.
 //
-//   accept ─▶ (TLS) ─▶ hello ─▶ auth ─▶ +OK, AcceptedPeer ─▶ (mailbox) ─▶ Transport::Adopt
+//   accept ─▶ hello ─▶ TLS ─▶ auth ─▶ +OK, AcceptedPeer ─▶ (mailbox) ─▶ Transport::Adopt
 //
 // Connections that aren't authenticated get little: at most `max_unauthenticated` at a time (one
 // more closes the one that has waited longest), a few seconds each, and a few kilobytes.
@@ -59,7 +59,7 @@ class PeerListener {
   class Guest;  // a connection that isn't authenticated
 
   void OnAccept(net::Socket socket);
-  // The TLS stream for an accepted connection; null without TLS.
+  // The TLS stream with which an accepted connection begins; null without certificates.
   std::unique_ptr<net::TlsStream> NewStream() const;
   // Removes a guest, which is destroyed in the next turn; an error is counted and logged.
   void Leave(Guest* guest, const Status& why);

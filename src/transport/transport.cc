@@ -146,7 +146,7 @@ bool Transport::IsRefusedAt(const std::string& address) const {
 
 bool Transport::IsRefusedWith(std::string_view words) const {
   return std::any_of(dials_.begin(), dials_.end(), [words](const auto& dial) {
-    return dial->refused && dial->last_error.find(words) != std::string::npos;
+    return dial->refused && dial->is_proven && dial->last_error.contains(words);
   });
 }
 
@@ -234,14 +234,15 @@ void Transport::DialDown(Dial* dial, const PeerLink& link, const Status& why) {
   if (dial->last_error == copied_) copied_.clear();
   dial->last_error = why.message();
   dial->refused = why.code() == Code::kUnsupported;
+  dial->is_proven = link.protocol() != 0;
   if (why.code() == Code::kDuplicate) copied_ = why.message();
   if (dial->removed) {
     std::erase_if(dials_, [&](const auto& d) { return d.get() == dial; });
     return;
   }
   // Known only when it has proven to belong to the cluster.
-  const bool proven = why.code() == Code::kUnsupported || link.protocol() != 0;
-  if (dial->peer.id == raft::kNoNode) dial->reached = proven ? link.node() : raft::kNoNode;
+  const bool is_known = dial->refused || dial->is_proven;
+  if (dial->peer.id == raft::kNoNode) dial->reached = is_known ? link.node() : raft::kNoNode;
   // Logs each reason once, not every attempt. One more address of a node that is at hand is none.
   if (dial->logged != why.message() && !IsAtHand(dial->reached)) {
     dial->logged = why.message();

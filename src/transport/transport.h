@@ -142,7 +142,8 @@ class Transport {
   const std::string& copied() const { return copied_; }
   // Whether a node answers at the address of a peer, and refuses the link: it may be another one.
   bool IsRefusedAt(const std::string& address) const;
-  // Whether a peer has refused the last attempt to link, with a reason that contains `words`.
+  // Whether a peer has proven to know the secret, and then refused the last attempt to link, with a
+  // reason that contains `words`.
   bool IsRefusedWith(std::string_view words) const;
   // The statistics of every peer, and of every other node that has a link here; by id.
   std::vector<PeerStats> Stats() const;
@@ -165,6 +166,7 @@ class Transport {
     std::string logged;      // the error that was logged last; empty: none since it was up
     raft::NodeId reached = raft::kNoNode;  // who answered there, when the peer is any node
     bool refused = false;                  // by the node that answered there last
+    bool is_proven = false;                // that node knows the secret
     bool removed = false;                  // deleted when its link is down
   };
   // A peer on demand, until the first attempt is over.

@@ -345,7 +345,7 @@ def of_a_cluster_and_into_one():
 
 def node_in(data: Path) -> Server:
     """The restored node founds a cluster."""
-    options = {"cluster_port": ports.take(), "cluster_secret": "secret", "bootstrap": "yes", "bootstrap_wait": 0}
+    options = {"cluster_port": ports.take(), "cluster_secret": "secret", "founds": True, "bootstrap_wait": 0}
     return Server(data, **options)
 
 

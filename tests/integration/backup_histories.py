@@ -80,7 +80,7 @@ def a_moment_before_the_recovery_of_a_node_that_was_behind():
     write(leader, "alone", 1)
     bases = [take(leader)]  # from before it founded the cluster
     equal(leader.terminate(), 0)
-    leader.options |= {"cluster_port": ports.take(), "cluster_secret": "secret", "bootstrap": "yes", "bootstrap_wait": 0}
+    leader.options |= {"cluster_port": ports.take(), "cluster_secret": "secret", "founds": True, "bootstrap_wait": 0}
     nodes = [leader.start(), node(leader, **options), node(leader, **options)]
     wait_for("all vote", lambda: all(voters(each, 3) for each in nodes))
     lead_all(leader, 1)

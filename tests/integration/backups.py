@@ -64,7 +64,6 @@ def recovered(survivor: Server, *options) -> None:
     """Makes the stopped node a cluster of its own, and starts it."""
     code, text = run("--recover", survivor.directory, "--yes", *options)
     equal(code, 0, text)
-    survivor.options.pop("bootstrap", None)
     survivor.options.pop("join", None)
     survivor.start()
     wait_for("it leads itself", lambda: voters(survivor, 1))

@@ -20,7 +20,7 @@ def links_that_are_reset_all_at_once_depose_nobody():
     options = {"cores": 1, "partitions": 1, "cluster_election_timeout": 1500}
     relays = [Relay(ports.take()) for _ in range(3)]
     leader = Server(cluster_port=relays[0].target, cluster_announce=f"127.0.0.1:{relays[0].port}", cluster_secret="secret",
-                    bootstrap="yes", bootstrap_wait=0, **options)  # fmt: skip
+                    founds=True, bootstrap_wait=0, **options)  # fmt: skip
     nodes = [leader] + [behind(relay, leader, **options) for relay in relays[1:]]
     wait_for("all vote", lambda: all(voters(each, 3) and members(each, 3) for each in nodes))
     term = raft(leader)["term"]
@@ -68,7 +68,7 @@ def send_twice(c, relay: Relay, requests: list[tuple]) -> None:
 
 
 def overtake(requests: list[tuple], **options) -> None:
-    follower, leader, relay = follower_and_leader(**options)
+    follower, leader, relay = follower_and_leader(cluster_encryption="no", **options)
     with follower.client() as c, leader.client() as other:
         send_twice(c, relay, requests)
         equal([c("SET", A, "later"), c("SET", B, "later")], ["OK", "OK"])
@@ -93,7 +93,7 @@ def nor_does_a_series():
 
 @test
 def nor_does_it_when_the_leadership_has_left_and_returned():
-    options = {"partitions": 4, "cores": 1, "rebalance": "no"}
+    options = {"partitions": 4, "cores": 1, "rebalance": "no", "cluster_encryption": "no"}
     follower, relay = node(**options), Relay(ports.take())
     leader, third = behind(relay, follower, **options), node(follower, **options)
     wait_for("all vote", lambda: all(voters(each, 3) and members(each, 3) for each in (follower, leader, third)))
@@ -112,7 +112,7 @@ def nor_does_it_when_the_leadership_has_left_and_returned():
 
 @test
 def nor_does_it_when_the_later_write_meets_contention():
-    options = {"partitions": 4, "cores": 1, "rebalance": "no"}
+    options = {"partitions": 4, "cores": 1, "rebalance": "no", "cluster_encryption": "no"}
     follower, relays = node(**options), [Relay(ports.take()), Relay(ports.take())]
     pairs = [(behind(relay, follower, **options), relay) for relay in relays]
     # Under contention the leader with the lowest id coordinates.

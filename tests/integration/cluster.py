@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 
 from harness import PATIENCE, SANITIZER, ReplyError, Server, equal, long, main, ports, refused_start, scaled, skip, temp_dir, test, wait_for
-from nodes import cluster, lead_all, leader_of, members, node, node_id, others, raft, voters
+from nodes import begin_removal, cluster, lead_all, leader_of, members, node, node_id, others, raft, voters
 
 # How long a failover may take from kill -9 to the next acknowledged write, with default settings.
 FAILOVER_S = 1.0
@@ -305,6 +305,34 @@ def nodes_come_and_go():
 
 
 @test
+def a_node_may_be_killed_once_its_removal_is_answered():
+    for asks_itself in (True, False):
+        nodes = cluster(replication_factor=2, partitions=2, cores=1)
+        gone = leader_of(nodes)
+        rest = others(nodes, gone)
+        name = node_id(gone)
+        with (gone if asks_itself else rest[0]).client() as c:
+            equal(c("SET", "k", "v"), "OK")
+            equal(c("CLUSTER", "REMOVENODE", name), "OK")
+        gone.kill()
+        with rest[0].client() as c:
+            wait_for("the others serve", lambda c=c: c.ask("GETSET", "k", "v") == b"v")
+            equal(c("CLUSTER", "REMOVENODE", name), "OK", "and again")
+        for each in rest:
+            each.kill()
+
+
+@test
+def a_node_stops_while_a_removal_waits():
+    nodes = cluster(partitions=1, cores=1)
+    lost, stays = others(nodes, leader := leader_of(nodes))
+    lost.kill()
+    wait_for("its loss is known", lambda: leader.client()("CLUSTER", "NODES").count(b"disconnected") == 1)
+    begin_removal(leader, node_id(stays))
+    equal(leader.terminate(), 0)
+
+
+@test
 def a_node_leaves_only_when_the_others_are_a_majority():
     nodes = cluster()
     lost = others(nodes, leader_of(nodes))[0]
@@ -319,8 +347,9 @@ def a_node_leaves_only_when_the_others_are_a_majority():
             return all("active=0" in info[f"{group}_peer_{name}"] for group in ("partition_0", "meta"))
 
         wait_for("its loss is known", known_as_lost)
-        equal(c("CLUSTER", "REMOVENODE", node_id(wrong)), "OK")
+        removal = begin_removal(leader, node_id(wrong))
         node(leader)
+        equal(removal.read(), "OK")
         wait_for("a new one takes its place", lambda: voters(leader, 3) and "noaddr" not in c("CLUSTER", "NODES").decode())
         equal(c("SET", "k", "v"), "OK")
 
@@ -367,7 +396,7 @@ def a_single_node_becomes_a_cluster_with_its_data():
     server = Server()
     with server.client() as c:
         c("SET", "k", "v")
-    server.options.update(cluster_port=ports.take(), cluster_secret="secret", bootstrap="yes")
+    server.options.update(cluster_port=ports.take(), cluster_secret="secret", founds=True)
     server.restart()
     second = node(server)
     wait_for("two voters", lambda: voters(second, 2))
@@ -426,7 +455,6 @@ def all_addresses_are_new_at_once():
         equal(each.terminate(), 0)
     for each in nodes:
         each.options["cluster_port"] = ports.take()
-        each.options.pop("bootstrap", None)
     # One address that isn't any node's, one of another cluster, and each node's own do no harm.
     stranger = node()
     seeds = [ports.take(), stranger.options["cluster_port"], *(each.options["cluster_port"] for each in nodes)]
@@ -510,18 +538,17 @@ def the_secret_changes_node_by_node():
 def senseless_options_are_refused():
     directory = str(temp_dir())
     common = ["--port", str(ports.take()), "--dir", directory]
-    cluster_port = ["--cluster-port", str(ports.take())]
-    assert "cluster-port" in refused_start([*common, "--bootstrap"])
+    cluster_port = ["--cluster-port", str(ports.take()), "--cluster-secret", "secret"]
+    assert "cluster-port" in refused_start([*common, "--join", "127.0.0.1:1"])
     assert "not an address with a port" in refused_start([*common, *cluster_port, "--join", "localhost"])
-    assert "set it, too" in refused_start([*common, *cluster_port, "--bootstrap", "--cluster-secret-previous", "x"])
-    assert "half" in refused_start([*common, *cluster_port, "--bootstrap", "--cluster-heartbeat-interval", "300"])
+    assert "half" in refused_start([*common, *cluster_port, "--cluster-heartbeat-interval", "300"])
 
 
 @test
 def an_address_that_is_too_long_to_tell_is_refused():
     common = ["--port", str(ports.take()), "--dir", str(temp_dir()), "--cluster-port", str(ports.take())]
     address = f":{ports.take()}".rjust(257, "n")
-    line = refused_start([*common, "--bind", "127.0.0.1", "--bootstrap", "--cluster-announce", address])
+    line = refused_start([*common, "--bind", "127.0.0.1", "--cluster-secret", "secret", "--cluster-announce", address])
     assert "cluster-announce" in line and "256 bytes" in line, line
 
 

@@ -346,7 +346,7 @@ def clients_that_speak_tls_are_told_its_port():
     nodes: list[TlsServer] = []
     for _ in range(2):
         cluster_port = ports.take()
-        entry = {"join": f"127.0.0.1:{nodes[0].options['cluster_port']}"} if nodes else {"bootstrap": "yes", "bootstrap_wait": 0}
+        entry = {"join": f"127.0.0.1:{nodes[0].options['cluster_port']}"} if nodes else {"founds": True, "bootstrap_wait": 0}
         nodes.append(TlsServer(folder, cluster_port=cluster_port, cluster_secret="secret", **entry))
     for each in nodes:
         with each.client() as plain, each.tls() as encrypted:

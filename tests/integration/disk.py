@@ -9,7 +9,7 @@ from pathlib import Path
 
 import harness
 from harness import PATIENCE, Server, equal, long, ports, temp_dir, test, wait_for
-from nodes import cluster, lead_all, members, node, node_id, others, raft, voters
+from nodes import begin_removal, cluster, lead_all, members, node, node_id, others, raft, voters
 from placed import hears_no_more, move, placed, places, stay, without
 from redis_servers import Redis
 from resp import Push
@@ -340,11 +340,12 @@ def a_node_stays_while_the_majority_would_need_a_disk_that_hangs():
         try:
             equal(c("SET", "k", 1), "OK")
             time.sleep(2)  # no command shows its report
-            equal(c("CLUSTER", "REMOVENODE", node_id(second)), "OK")
+            removal = begin_removal(first, node_id(second))
             time.sleep(0.5)  # for a step that must not come
             equal(c("SET", "k", 2), "OK")
         finally:
             stall.unlink()
+    equal(removal.read(), "OK")
     wait_for("it has left", lambda: voters(first, 2))
 
 
@@ -365,7 +366,7 @@ def of_two_nodes_that_leave_the_one_whose_disk_hangs_loses_its_vote_first():
             equal(c("ACL", "SETUSER", "before"), "OK")
             time.sleep(2)  # no command shows its report
             for each in leaving:
-                equal(c("CLUSTER", "REMOVENODE", each), "OK")
+                begin_removal(first, each)
             wait_for("both have left", lambda: members(first, 1))
             equal(c("ACL", "SETUSER", "later"), "OK")
         finally:

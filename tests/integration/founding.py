@@ -4,9 +4,10 @@
 import random
 import re
 import shutil
+import subprocess
 import time
 
-from harness import Server, equal, main, ports, refused_start, temp_dir, test, wait_for
+from harness import BINARY, Server, equal, main, ports, refused_start, temp_dir, test, wait_for
 from nodes import cluster, leader_of, members, node, node_id, others, raft
 from small_disk import SHIM
 
@@ -142,30 +143,61 @@ def a_machine_that_always_comes_back_empty_costs_no_vote():
 
 
 @test
-def a_founder_with_bootstrap_finds_its_cluster():
+def a_directory_that_is_marked_by_mistake_finds_its_cluster():
     nodes = cluster()
     founder = nodes[0]
-    equal(founder.options["bootstrap"], "yes")
     lose_directory(founder)
-    founder.start(bootstrap_wait=5000)
+    founder.start(founds=True, bootstrap_wait=5000)
     equal(cluster_id(founder), cluster_id(nodes[1]))
     assert "dials this address" in founder.log_text()
 
 
 @test
-def a_founder_with_bootstrap_asks_whom_it_can():
+def a_founder_asks_whom_it_can():
     first, second = founders(2)
     for each in (first, second):
         each.options.pop("cluster_nodes")
-    first.options.update(bootstrap="yes", join=f"127.0.0.1:{second.options['cluster_port']}")
+    first.options.update(founds=True, join=f"127.0.0.1:{second.options['cluster_port']}")
     second.options.update(join=f"127.0.0.1:{first.options['cluster_port']}")
     first.launch()
     wait_for("it waits for the other", lambda: "It waits for" in first.log_text())
     second.launch()
     come_together([first, second])
-    warning = "take `bootstrap` out of the configuration now"
-    assert warning in first.log_text()
-    assert warning not in second.log_text()
+    assert "founds a new cluster" in first.log_text()
+
+
+@test
+def a_founder_that_loses_its_disk_founds_no_second_cluster():
+    nodes = cluster(partitions=1, cores=1)
+    founder = nodes[0]
+    assert not (founder.directory / "found").exists()
+    for each in nodes[1:]:
+        each.kill()
+    lose_directory(founder)
+    line = refused_start(founder.command()[1:])
+    assert "cluster-nodes" in line and "--found" in line, line
+    founder.launch(join=" ".join(f"127.0.0.1:{each.options['cluster_port']}" for each in nodes[1:]))
+    wait_for("it waits for the others", lambda: "It waits for" in founder.log_text())
+    founder.kill()
+
+
+@test
+def the_mark_of_a_founder_is_checked():
+    def found(*words) -> tuple[int, str]:
+        done = subprocess.run([BINARY, "--found", *map(str, words)], capture_output=True, text=True, check=False)
+        return done.returncode, done.stderr
+
+    for words in ((), ("a", "b"), (temp_dir(), "--port", 1), ("--port",)):
+        code, text = found(*words)
+        assert code == 1 and "one data directory" in text, text
+    member = node()
+    code, text = found(member.directory)
+    assert code == 1 and "already" in text and not (member.directory / "found").exists(), text
+    assert "holdfast --found" in refused_start([*member.command(bootstrap="yes")[1:], "--check-config"])
+    single = Server(start=False, bootstrap="no")
+    equal(found(single.directory), (0, ""))
+    for flags in ([], ["--check-config"]):
+        assert "set cluster-port" in refused_start([*single.command()[1:], *flags])
 
 
 @test
@@ -385,7 +417,7 @@ def the_first_request_may_use_several_partitions():
 def a_node_that_joins_at_once_and_dies_holds_no_version_back():
     port = ports.take()
     second = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", join=f"127.0.0.1:{port}")
-    first = Server(start=False, cluster_port=port, cluster_secret="secret", bootstrap="yes", bootstrap_wait=0, partitions=2)
+    first = Server(start=False, cluster_port=port, cluster_secret="secret", founds=True, bootstrap_wait=0, partitions=2)
     second.launch()
     with first.start().client() as c:
         wait_for("it is let in", lambda: len(c("CLUSTER", "NODES").splitlines()) == 2)

@@ -387,7 +387,7 @@ def a_single_node_that_founds_a_cluster_keeps_its_functions():
     with server.client() as c:
         c("FUNCTION", "LOAD", library("l", f="return 'kept'"))
     server.terminate()
-    server.start(cluster_port=ports.take(), cluster_secret="secret", bootstrap="yes")
+    server.start(cluster_port=ports.take(), cluster_secret="secret", founds=True)
     with server.client() as c:
         equal(c("FCALL", "f", 1, "k"), b"kept")
         equal(names(c), ["l"])

@@ -156,7 +156,7 @@ class Process(subprocess.Popen):
 
 
 class Server:
-    """One server process. Options are given as keywords: wal_segment_bytes="64kb"."""
+    """One server process. Options are given as keywords: wal_segment_bytes="64kb". With founds=True its next start founds a cluster."""
 
     def __init__(self, directory: Path | None = None, *, start=True, login: dict | None = None, binary=BINARY, **options):
         self.binary = binary  # may be another one when it is started again
@@ -175,6 +175,7 @@ class Server:
 
     def command(self, **changes) -> list[str]:
         options = {"bind": "127.0.0.1", **TABLES, **self.options, **changes}
+        options.pop("founds", None)
         if SIZES and not {"partitions", "cores", "config"} & set(options):
             options |= {"cores": 2, **SIZES}
         words = [self.binary, "--port", str(self.port), "--dir", str(self.directory)]
@@ -191,6 +192,8 @@ class Server:
         """Starts the process and doesn't wait."""
         assert self.process is None or self.process.poll() is not None, "it still runs"
         self._check_end()
+        if self.options.pop("founds", False) or changes.get("founds"):
+            changes |= self._mark_as_founder()
         log_file = {**self.options, **changes}.get("log_file")
         logs = [server_faults.Log(Path(path)) for path in (self.log, log_file) if path]
         for log in logs:
@@ -204,6 +207,12 @@ class Server:
                 env={**clean_environment(), **(environment or {})},
             )
         self._logs = logs
+
+    def _mark_as_founder(self) -> dict:
+        """Returns the options with which a release before 0.6.0 founds a cluster instead."""
+        done = subprocess.run([self.binary, "--found", self.directory], env=clean_environment(), capture_output=True, text=True, check=False)
+        assert done.returncode == 0 or self.binary != BINARY, done.stderr
+        return {} if done.returncode == 0 else {"bootstrap": "yes"}
 
     def start(self, **changes) -> "Server":
         """Starts the process and waits until it answers."""

@@ -379,7 +379,7 @@ def the_other_ports_close_at_http():
     if IS_REDIS:
         return
     cluster_port = ports.take()
-    server = TlsServer(certificates(), cluster_port=cluster_port, cluster_secret="secret", bootstrap="yes")
+    server = TlsServer(certificates(), cluster_port=cluster_port, cluster_secret="secret", founds=True)
     with server.client() as c:
         for what, request in FROM_A_WEB_PAGE.items():
             answer = send_and_leave(cluster_port, request)

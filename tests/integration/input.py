@@ -32,7 +32,7 @@ def lines_with(server: Server, text: str) -> list[str]:
 def a_node_that_would_announce_every_address_is_warned():
     flags = ["--bind", "0.0.0.0", "--cluster-port", str(ports.take()), "--cluster-secret", "s", "--dir", str(temp_dir())]
     for more, warnings in (([], 1), (["--cluster-announce", "127.0.0.1:17001"], 0)):
-        code, lines = check(*flags, "--bootstrap", *more)
+        code, lines = check(*flags, "--join", "127.0.0.1:1", *more)
         equal((code, sum("cluster-announce" in line for line in lines)), (0, warnings), str(lines))
 
 
@@ -257,7 +257,9 @@ def check_config_finds_what_a_start_refuses():
         (["--aclfile", str(folder / "missing.acl")], "missing.acl"),
         (["--aclfile", str(users)], "users.acl:1"),
         (["--users", "user alice +nothing"], "alice"),
-        (["--bootstrap"], "cluster-port"),
+        (["--join", "127.0.0.1:1"], "cluster-port"),
+        (["--bootstrap"], "--found"),
+        (["--cluster-port", str(ports.take())], "cluster-secret"),
         (["--port", "0"], "tls-port"),
         (["--dir", str(users)], "users.acl"),
         (["--bind", "192.0.2.1"], "192.0.2.1"),

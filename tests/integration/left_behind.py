@@ -10,10 +10,11 @@ import shutil
 import signal
 import socket
 
+from backups import run
 from etcd_json import UNAVAILABLE, Etcd, Refused, until_done
-from harness import Server, equal, main, ports, test, wait_for
-from meetings import address, meet, recover_in_place
-from nodes import cluster, members, node, node_id, raft
+from harness import Server, equal, main, ports, refused_start, test, wait_for
+from meetings import address, meet, recover_in_place, start_all
+from nodes import cluster, members, node, node_id, paused, raft
 from regions import is_at_rest
 
 REMOVED = "this node was removed from the cluster"
@@ -27,6 +28,14 @@ def east_and_standby(voters: int) -> tuple[list[Server], Server]:
     standby = node(east[0], zone="west", cores=1, **own())
     wait_for("it stands by", lambda: members(standby, voters + 1) and is_at_rest(east, [standby]))
     return east, standby
+
+
+def take_over(standby: Server, east: list[Server]) -> None:
+    """Recovers the stopped standby while the others are silent. They go on afterwards."""
+    with contextlib.ExitStack() as stack:
+        for each in east:
+            stack.enter_context(paused(each))
+        recover_in_place([standby])
 
 
 def withdraw(nodes: list[Server]) -> None:
@@ -68,7 +77,7 @@ def grant_nothing_after_a_takeover(voters: int) -> None:
         waiter.send("LOCK", "job", "second", 600_000, "WAIT", 600_000)
         wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
         standby.terminate()
-        recover_in_place([standby])
+        take_over(standby, east)
         withdraw(east)
         equal(waiter.wait_closed(), [])
     for path, request in (("kv/put", {"key": "k"}), ("kv/range", {"key": "k", "serializable": True}), ("lock/lock", {"name": b"job", "lease": lease})):
@@ -89,6 +98,52 @@ def an_old_majority_grants_nothing():
 @test
 def nor_does_a_single_old_voter():
     grant_nothing_after_a_takeover(voters=1)
+
+
+@test
+def a_cluster_that_runs_is_not_replaced():
+    *sound, stopped = cluster(partitions=1, cores=1)
+    stopped.terminate()
+    wait_for("the others go on", lambda: sound[0].client().ask("SET", "balance", 70) == "OK")
+    for code, text in (run("--recover", stopped.directory, "--yes"), *meet([stopped], "--recover", "--yes", "--survivors")):
+        assert code == 1 and "nothing was changed, since the old cluster runs at" in text and address(sound[1]) in text, text
+    equal(stopped.start().client()("GET", "balance"), b"70")
+
+
+@test
+def nor_is_one_that_returns_before_the_recovered_node():
+    nodes = *sound, recovered = cluster(partitions=1, cores=1)
+    for each in nodes:
+        each.kill()
+    equal(run("--recover", recovered.directory, "--yes")[0], 0)
+    start_all(sound)
+    for _ in range(2):
+        assert "its old cluster runs at" in refused_start(recovered.command()[1:])
+    equal(sound[0].client()("SET", "k", "v"), "OK")
+    # A minority has no newer data, and withdraws.
+    sound[0].kill()
+    equal(recovered.start().client()("GET", "k"), None)
+    wait_for("it withdraws", lambda: REMOVED in sound[1].log_text())
+
+
+@test
+def nodes_remember_that_they_were_left_behind():
+    nodes = *old, survivor = cluster(partitions=1, cores=1)
+    with survivor.client() as c:
+        equal([c("SET", "k", "v"), c("WAIT", 2, 0)], ["OK", 2])
+    for each in nodes:
+        each.kill()
+    recover_in_place([survivor])
+    for each in old:
+        each.launch()
+        wait_for("it withdraws", lambda each=each: REMOVED in each.log_text())
+    for each in nodes:
+        each.kill()
+    for flags in ([], ["--check-config"]):
+        assert "left out of a recovery" in refused_start([*old[0].command()[1:], *flags])
+    # Its data can still be saved.
+    equal(run("--recover", old[0].directory, "--yes")[0], 0)
+    equal(old[0].start().client()("GET", "k"), b"v")
 
 
 def left_behind_after_a_new_password(end) -> Server:
@@ -142,7 +197,7 @@ def a_removed_node_ends_the_watches_of_etcd():
 def an_empty_node_joins_no_cluster_that_was_left_behind():
     east, standby = east_and_standby(3)
     standby.terminate()
-    recover_in_place([standby])
+    take_over(standby, east)
     withdraw(east)
     standby.pause()
     new = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", cores=1, join=" ".join(map(address, [*east, standby])))

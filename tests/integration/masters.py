@@ -4,7 +4,7 @@ or are removed. Ordinary clients come from the same host as the same user, and m
 
 # also under: asan
 
-from harness import Client, Server, equal, main, test, wait_for
+from harness import Client, Server, equal, main, refused_start, test, wait_for
 from nodes import cluster, lead_all, node_id, paused, raft, spread_leaders
 from placed import placed
 from redis_servers import Redis
@@ -152,14 +152,8 @@ def a_removed_node_sends_its_clients_away():
             assert c.error(*request).startswith("CLUSTERDOWN this node was removed"), request
     with left[0].client() as c:
         equal(c("GET", "k"), None)
-    # It finds that out again after a restart.
-    removed.restart()
-
-    def refuses() -> bool:
-        with of_library(removed, "ordinary") as c:
-            return "was removed" in str(c.ask("GET", "k"))
-
-    wait_for("it knows", refuses)
+    equal(removed.terminate(), 0)
+    assert "was removed from its cluster" in refused_start(removed.command()[1:])
 
 
 @test

@@ -18,9 +18,23 @@ def node(first: Server | None = None, **options) -> Server:
     if first:
         entry = {"join": f"127.0.0.1:{first.options['cluster_port']}"}
     else:
-        entry = {"bootstrap": "yes"} if "binary" in options else {"bootstrap": "yes", "bootstrap_wait": 0}
-    server = Server(start=False, cluster_port=cluster_port, cluster_secret="secret", **entry, **options)
+        entry = {"founds": True} if "binary" in options else {"founds": True, "bootstrap_wait": 0}
+    server = Server(start=False, cluster_port=cluster_port, **({"cluster_secret": "secret"} | entry | options))
     return server.start()
+
+
+def begin_removal(asked: Server, name: str) -> Client:
+    """Returns once the node is leaving. The reply comes on that connection when it has left."""
+    client = asked.client()
+    client.send("CLUSTER", "REMOVENODE", name)
+
+    def is_leaving() -> bool:
+        with asked.client() as c:
+            lines = [line for line in c("CLUSTER", "NODES").decode().splitlines() if line.startswith(name)]
+        return not lines or "noaddr" in lines[0]
+
+    wait_for("it is leaving", is_leaving)
+    return client
 
 
 def hand_over(client: Client, to: Server) -> None:

@@ -43,7 +43,6 @@ def contents(directory: Path) -> dict[str, tuple[int, bytes]]:
 
 def alone(server: Server) -> Server:
     """Starts it as a service would: what founded or joined the old cluster is no longer in its file."""
-    server.options.pop("bootstrap", None)
     server.options.pop("join", None)
     server.start()
     wait_for("it leads itself", lambda: voters(server, 1) and raft(server)["role"] == "leader")

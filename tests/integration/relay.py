@@ -13,12 +13,13 @@ from nodes import lead_all, members, node, voters
 class Relay:
     """Stands in front of a node's cluster port."""
 
-    def __init__(self, target: int):
+    def __init__(self, target: int, *, records=False):
         self.port, self.target = ports.take(), target
         self.refuses = False  # new connections
         self.is_mute = False  # what the node sends is lost
         self.shuns: Relay | None = None  # connections of the node behind that one end at its hello
-        self.delays: bytes | None = None  # the dialer's side is closed when it sends this, which is kept
+        self.delays: bytes | None = None  # the dialer's side is closed when it sends this in clear, which is kept
+        self.seen = bytearray() if records else None  # all that has passed
         self._delayed: tuple[socket.socket, bytes] | None = None
         self._lock = threading.Lock()
         self._pairs: list[tuple[socket.socket, socket.socket]] = []
@@ -74,6 +75,8 @@ class Relay:
                     continue
                 if not (data := source.recv(1 << 16)):
                     raise OSError("closed")
+                if self.seen is not None:
+                    self.seen += data
                 if self.shuns and b"HFHL" in data and b"127.0.0.1:%d" % self.shuns.port in data:
                     raise OSError("shunned")
                 if source is near and self.delays and self.delays in data:

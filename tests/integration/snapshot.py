@@ -16,7 +16,7 @@ SECRET = "a secret of the tests"
 
 def node(seeds=(), **options) -> Server:
     cluster_port = ports.take()
-    entry = {"join": " ".join(f"127.0.0.1:{s.cluster_port}" for s in seeds)} if seeds else {"bootstrap": "yes"}
+    entry = {"join": " ".join(f"127.0.0.1:{s.cluster_port}" for s in seeds)} if seeds else {"founds": True}
     server = Server(
         start=False, cores=1, cluster_port=cluster_port, cluster_secret=SECRET, wal_segment_bytes="256kb",
         flush_interval_ms=50, **entry, **options,

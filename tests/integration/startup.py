@@ -817,17 +817,6 @@ def sigint_and_a_second_signal():
 
 @long
 @test
-def a_cluster_port_that_is_open_to_all_is_warned_of():
-    for options, warned in (
-        ({"bind": "0.0.0.0"}, True),
-        ({"bind": "0.0.0.0", "cluster_secret": "s"}, False),
-        ({}, False),
-    ):
-        server = Server(**options, cluster_port=ports.take(), bootstrap="yes")
-        equal("whoever reaches the cluster port" in server.log_text(), warned, str(options))
-
-
-@test
 def signals_while_it_starts():
     """Whoever gets a connection finds a server that a signal ends cleanly, and that renews certificates."""
     for _ in range(scaled(12)):
@@ -887,12 +876,12 @@ def config_rewrite():
 
 
 @test
-def config_rewrite_keeps_a_link_and_leaves_bootstrap_out():
+def config_rewrite_keeps_a_link():
     directory = temp_dir()
     file, link = directory / "real.yaml", directory / "holdfast.yaml"
     file.write_text("maxclients: 100\n")
     link.symlink_to(file)
-    server = Server(config=link, bootstrap="yes", cluster_port=ports.take(), cluster_secret="secret")
+    server = Server(config=link, founds=True, cluster_port=ports.take(), cluster_secret="secret")
     with server.client() as c:
         file.write_text("maxclients: many\n")
         equal(c("CONFIG", "SET", "maxclients", 200), "OK")
@@ -901,7 +890,7 @@ def config_rewrite_keeps_a_link_and_leaves_bootstrap_out():
         assert "larger than 1 MiB" in c.error("CONFIG", "REWRITE")
     assert link.is_symlink()
     text = file.read_text()
-    assert "maxclients: 200" in text and "cluster-port" in text and "bootstrap: " not in text, text
+    assert "maxclients: 200" in text and "cluster-port" in text, text
 
 
 @test

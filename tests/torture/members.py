@@ -116,7 +116,22 @@ class Members:
             data.mkdir()
 
     def _remove_id(self, name: str, through: list):
-        return self._ask(random.choice(through), "CLUSTER", "REMOVENODE", name)
+        """As _ask, but OK as soon as the node is leaving, so that faults meet its departure."""
+        node = random.choice(through)
+        deadline = time.monotonic() + 2
+        try:
+            with Client(node.port, host=node.host, timeout=2) as client:
+                client.send("CLUSTER", "REMOVENODE", name)
+                while not client.has_reply() and time.monotonic() < deadline:
+                    fields = self.listed(node).get(name)
+                    if fields is not None and "noaddr" in fields[1].split(","):
+                        return "OK"
+                    time.sleep(0.005)
+                return client.read() if client.has_reply() else None
+        except ConnectionRefusedError as error:
+            return ReplyError(str(error))
+        except (Closed, OSError):
+            return None
 
     # ---- A node leaves
 

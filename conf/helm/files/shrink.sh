@@ -31,7 +31,9 @@ echo "$surplus" | while read -r number id; do
     [ "$said" = OK ] || refuse "$NAME-$pod would stay, and isn't ready ($said). Repair it first"
   done
   said=$(ask 0 CLUSTER REMOVENODE "$id")
-  [ "$said" = OK ] || refuse "$NAME-$number isn't removed ($said). Upgrade again"
+  # The reply comes when the node has left, which may take longer than `ask` waits.
+  [ "$said" = OK ] || { list_nodes && ! echo "$nodes" | grep "^$id " | grep -qv noaddr; } ||
+    refuse "$NAME-$number isn't removed ($said). Upgrade again"
   echo "$NAME-$number gives its data away"
   until list_nodes && [ "${nodes#*"$id" "$NAME"-}" = "$nodes" ]; do
     [ "$(date +%s)" -lt "$deadline" ] || refuse "$NAME-$number is still leaving. Upgrade again"

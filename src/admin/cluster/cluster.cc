@@ -9,6 +9,7 @@
 #include "access/acl_rules.h"
 #include "admin/cluster/cluster_users.h"
 #include "admin/cluster/node_errors.h"
+#include "admin/cluster/node_removal.h"
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "base/check.h"
@@ -115,8 +116,8 @@ void ClusterAddnode(ExecContext& ctx) {
   ctx.reply.Simple("OK");
 }
 
-// CLUSTER REMOVENODE id
-void ClusterRemovenode(ExecContext& ctx) {
+// CLUSTER REMOVENODE id, on the meta partition.
+void ApplyRemovenode(ExecContext& ctx) {
   raft::NodeId id;
   if (!ParseNode(ctx, 2, &id)) return;
   NodeRecord record;
@@ -472,7 +473,8 @@ constexpr std::string_view kClusterHelp[] = {
     "    Answer OK when this node has caught up, and reaches the leader of each partition",
     "    that has one. With ALL, each has to have one. Needs no login.",
     "REMOVENODE <node-id>",
-    "    Move the node's leaderships and copies to the others, then remove it for good.",
+    "    Move the node's leaderships and copies to the others, and reply when it has left for "
+    "good.",
     "REPAIR <partition> | META <node-id>",
     "    Restart this node, which is <node-id>, and replace its copy with the leader's.",
     "REPLICAS <node-id>",
@@ -505,10 +507,11 @@ constexpr Row kClusterRows[] = {
         .Traits(kChangesMembers),
     Row("cluster|removenode", ClusterRemovenode, 3,
         kWrite | kAdmin | kNoscript | kNoMulti | kAudited, "0.1.0", "node-id",
-        "Moves a node's leaderships and copies to the others, then removes it for good",
+        "Moves a node's leaderships and copies to the others, and replies when it has left for "
+        "good",
         "O(N) for N nodes")
-        .RunsOn(Route::kMeta)
-        .Traits(kStartsMoves | kChangesMembers),
+        .OnMeta(ApplyRemovenode)
+        .Traits(kChangesMembers),
     Row("cluster|setnode", ClusterSetnode, 4, kWrite | kAdmin | kNoscript | kNoMulti | kAudited,
         "0.1.0", "node-id <MEMBER | REMOVED>",
         "Notes that a node has arrived or is gone; nodes send this", "O(1)")

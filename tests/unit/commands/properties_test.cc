@@ -83,7 +83,7 @@ TEST_CASE("the rows of each trait") {
       {kAboutCluster, "cluster|*"},
       {kCountsCopies, "cluster|wait wait waitaof"},
       {kMovesLeader, "cluster|transfer"},
-      {kStartsMoves, "cluster|removenode cluster|setmove"},
+      {kStartsMoves, "cluster|setmove"},
       {kChangesMembers, "cluster|addnode cluster|removenode"},
       {kRunsWhenRemoved, "psync"},
       {kSilentWhenRemoved, "sentinel|*"},

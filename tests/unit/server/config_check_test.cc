@@ -24,11 +24,12 @@ TEST_CASE("--check-config finds what doesn't fit together") {
         "port and tls-port are both 0: clients need one of them, or a unixsocket");
   CHECK(Checked({"--port", "7", "--cluster-port", "7"}) ==
         "port and cluster-port are both 7: each needs a port of its own");
-  const std::string lone = "cluster-nodes, bootstrap and join need a cluster-port";
-  CHECK(Checked({"--bootstrap"}) == lone);
+  const std::string lone = "cluster-nodes and join need a cluster-port";
+  CHECK(Checked({"--bootstrap"}).contains("holdfast --found"));
   CHECK(Checked({"--join", "127.0.0.1:7"}) == lone);
-  CHECK(Checked({"--bootstrap", "--cluster-port", "7"}).empty());
-  CHECK(Checked({"--cluster-port", "7", "--cluster-heartbeat-interval", "300"})
+  CHECK(Checked({"--cluster-port", "7"}).starts_with("cluster-port needs a cluster-secret"));
+  CHECK(Checked(
+            {"--cluster-port", "7", "--cluster-secret", "s", "--cluster-heartbeat-interval", "300"})
             .starts_with("cluster-heartbeat-interval must be"));
 }
 

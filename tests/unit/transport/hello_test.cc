@@ -29,8 +29,10 @@ Credentials Of(raft::NodeId node, std::string secret = "secret") {
 
 // How a handshake ends: where, and with what.
 struct Outcome {
-  std::string failed_at;  // hello (the acceptor's view), answer (the dialer's), auth; empty: never
-  Status status;
+  std::string failed_at =
+      {};  // hello (the acceptor's view), answer (the dialer's), auth; empty: never
+  Status status = {};
+  std::string shared_key = {};
 };
 
 Outcome Shake(const Credentials& dialer, const Credentials& acceptor,
@@ -38,15 +40,19 @@ Outcome Shake(const Credentials& dialer, const Credentials& acceptor,
   DialerHandshake d(&dialer);
   AcceptorHandshake a(&acceptor);
   const Result<std::string> answer = a.OnHello(d.Start(expected));
-  if (!answer.ok()) return {"hello", answer.status()};
+  if (!answer.ok()) {
+    d.OnRefusal("ERR " + answer.status().message());
+    return {"hello", answer.status()};
+  }
   const Result<std::string> mac = d.OnAnswer(answer.value());
   if (!mac.ok()) return {"answer", mac.status()};
   const Status status = a.OnAuth(mac.value());
   if (!status.ok()) return {"auth", status};
+  CHECK(a.shared_key() == d.shared_key());
   CHECK(a.peer() == d.self());
   CHECK(d.peer() == a.self());
   CHECK(AgreedProtocol(d.self(), d.peer()) == AgreedProtocol(a.self(), a.peer()));
-  return {};
+  return {.shared_key = d.shared_key()};
 }
 
 bool Mentions(const Outcome& outcome, const std::string& text) {
@@ -110,6 +116,57 @@ TEST_CASE("the secrets must be the same") {
   outcome = Shake(Of(1, ""), Of(2, "secret"));
   CHECK(outcome.failed_at == "hello");
   CHECK(Mentions(outcome, "a cluster secret is set here, and none on the peer"));
+}
+
+TEST_CASE("a link has a key of its own, unless both ends allow a plain one or one is old") {
+  const std::string key = Shake(Of(1), Of(2)).shared_key;
+  CHECK(key.size() == kHmacBytes);
+  CHECK(key != Shake(Of(1), Of(2)).shared_key);
+  Credentials plain = Of(1);
+  plain.allows_plain = true;
+  CHECK_FALSE(Shake(plain, Of(2)).shared_key.empty());
+  CHECK_FALSE(Shake(Of(2), plain).shared_key.empty());
+  Credentials other = Of(2);
+  other.allows_plain = true;
+  CHECK(Shake(plain, other).shared_key.empty());
+  Credentials old = Of(1);
+  old.self.protocol_max = kProtocolWithEncryptedLinks - 1;
+  CHECK(Shake(old, Of(2)).shared_key.empty());
+  CHECK(Shake(Of(2), old).shared_key.empty());
+}
+
+TEST_CASE("only an old member that has said so at its address links without a secret") {
+  MembersWithoutSecret members;
+  Credentials upgraded = Of(1);
+  upgraded.without_secret = &members;
+  Credentials old = Of(2, "");
+  old.self.protocol_max = kProtocolWithEncryptedLinks - 1;
+  CHECK(Shake(old, upgraded).failed_at == "hello");
+  CHECK(Shake(upgraded, old).failed_at == "hello");  // dialed as any node
+  CHECK(Shake(old, upgraded).failed_at == "hello");
+  CHECK(Shake(upgraded, old, 2).failed_at == "hello");
+  CHECK(Shake(upgraded, old, 2).failed_at.empty());
+  CHECK(Shake(old, upgraded).failed_at.empty());
+
+  Credentials stranger = old;
+  stranger.self.node_id = 3;
+  CHECK(Shake(stranger, upgraded).failed_at == "hello");
+  CHECK(Shake(upgraded, stranger, 2).failed_at == "answer");
+  Credentials joiner = old;
+  joiner.self.cluster_id = 0;
+  CHECK(Shake(joiner, upgraded).failed_at == "hello");
+  CHECK(Shake(Of(2, ""), upgraded).failed_at == "hello");
+  CHECK(Shake(upgraded, Of(2, ""), 2).failed_at == "answer");
+
+  SUBCASE("until it is upgraded") {
+    CHECK(Shake(upgraded, Of(2), 2).failed_at == "hello");
+    CHECK_FALSE(Shake(upgraded, Of(2), 2).shared_key.empty());
+  }
+  SUBCASE("until the version rises") {
+    members.End();
+    for (int i = 0; i < 2; ++i) CHECK(Shake(upgraded, old, 2).failed_at == "hello");
+  }
+  CHECK(Shake(old, upgraded).failed_at == "hello");
 }
 
 TEST_CASE("nodes get a new secret one after the other") {

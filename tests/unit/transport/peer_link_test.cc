@@ -150,6 +150,23 @@ TEST_CASE("the listener takes one hello and the right proof") {
   CHECK(server.listener->accepted() == 1);
 }
 
+TEST_CASE("nothing in clear may follow a hello that asks for encryption") {
+  Nodes nodes;
+  Node& server = nodes.AddStarted(2);
+  const Credentials credentials = CredentialsOf(9);
+  for (const std::string& rest : {Bytes(kAuthCommand, std::string(32, 'x')), std::string("*2")}) {
+    Stranger stranger(&nodes, server);
+    stranger.Send(Bytes(kHelloCommand, DialerHandshake(&credentials).Start(2)) + rest);
+    CHECK(stranger.LastWords().contains("-ERR "));
+  }
+  // The right proof is worth nothing without TLS.
+  Stranger stranger(&nodes, server);
+  stranger.SendHello();
+  stranger.SendAuth();
+  CHECK_FALSE(stranger.LastWords().contains("+OK"));
+  CHECK(server.listener->accepted() == 0);
+}
+
 TEST_CASE("the listener's patience is bounded") {
   Nodes nodes;
   Node& server = nodes.Add(1);

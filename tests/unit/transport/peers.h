@@ -63,6 +63,8 @@ inline Credentials CredentialsOf(raft::NodeId node) {
   credentials.self.node_id = node;
   credentials.self.cluster_id = 77;
   credentials.secret = "secret";
+  // So node 9 can be played by hand at node 1. All other links are encrypted.
+  credentials.allows_plain = credentials.self.node_id == 1 || credentials.self.node_id == 9;
   return credentials;
 }
 
