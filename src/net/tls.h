@@ -238,6 +238,8 @@ class TlsContext {
   // The certificate's address or name doesn't matter: transport/hello.h finds out which node it is.
   std::unique_ptr<TlsStream> AcceptPeer() const;
   std::unique_ptr<TlsStream> DialPeer() const;
+  // As DialPeer, for a server whose certificate also has to name `host`, a name or an address.
+  std::unique_ptr<TlsStream> DialNamed(const std::string& host) const;
   // For two ends that know the same key, which takes the place of certificates.
   static std::unique_ptr<TlsStream> AcceptWithSharedKey(std::string key);
   static std::unique_ptr<TlsStream> DialWithSharedKey(std::string key);

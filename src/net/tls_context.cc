@@ -227,6 +227,16 @@ int AcceptAddressAsCommonName(int is_sound, X509_STORE_CTX* store) {
   return is_named ? 1 : 0;
 }
 
+// The peer's certificate has to name `host`. None names an empty one.
+void RequireName(SSL* ssl, const std::string& host) {
+  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1) return;
+  // To OpenSSL, an empty name means that any will do.
+  const char* const name = host.c_str()[0] == '\0' ? " " : host.c_str();
+  CHECK_MSG(SSL_set1_host(ssl, name) == 1, "OpenSSL has no memory for a name");
+  // One address may serve many names. One that is too long to be sent is still checked.
+  (void)SSL_set_tlsext_host_name(ssl, name);
+}
+
 // Callbacks of streams that have their shared key as their app data. They return its size.
 unsigned GiveSharedKey(SSL* ssl, const char*, unsigned char* into, unsigned room) {
   const auto& key = *static_cast<const std::string*>(SSL_get_app_data(ssl));
@@ -355,6 +365,12 @@ std::unique_ptr<TlsStream> TlsContext::DialPeer() const {
   return Stream(client_, false, SSL_VERIFY_PEER);
 }
 
+std::unique_ptr<TlsStream> TlsContext::DialNamed(const std::string& host) const {
+  std::unique_ptr<TlsStream> stream = DialPeer();
+  RequireName(stream->ssl_, host);
+  return stream;
+}
+
 std::unique_ptr<TlsStream> TlsContext::StreamWithSharedKey(std::string key, bool accepts) {
   // Never freed: it has to outlive every stream.
   static SSL_CTX* const context = NewContextForSharedKeys();
@@ -396,12 +412,7 @@ Result<std::unique_ptr<TlsStream>> TlsContext::DialServer(const TlsOptions& opti
     SSL_set_hostflags(stream->ssl_, X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT);
     SSL_set_verify(stream->ssl_, SSL_VERIFY_PEER, AcceptAddressAsCommonName);
   }
-  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(stream->ssl_), host.c_str()) == 1) return stream;
-  // One address may serve many names.
-  if (SSL_set1_host(stream->ssl_, host.c_str()) != 1 ||
-      SSL_set_tlsext_host_name(stream->ssl_, host.c_str()) != 1) {
-    return TlsFault("the name of the server", host);
-  }
+  RequireName(stream->ssl_, host);
   return stream;
 }
 

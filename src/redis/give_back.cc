@@ -170,8 +170,8 @@ void GiveBack::SaySign() {
 
 void GiveBack::TryLogin(uint64_t patience_ms) {
   may_take_over_ = false;
-  query_ = QueryAsReplica(
-      core_, *tls_, host_, port_,
+  query_ = ServerClient::Query(
+      &core_->loop(), LoginAt(*core_, host_, port_), EncryptionFor(*core_, *tls_, host_),
       {std::vector<std::string>{"INFO", "replication"},
        std::vector<std::string>{"INFO", "modules"}},
       [this, link = link_](const Result<std::vector<resp::Reply>>& replies) {

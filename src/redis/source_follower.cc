@@ -8,7 +8,6 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "config/audit.h"
-#include "config/tls_options.h"
 #include "net/address.h"
 #include "partition/partition.h"
 #include "redis/give_back.h"
@@ -46,36 +45,17 @@ std::string MasterOf(std::string_view info) {
   return net::JoinAddress(ValueOf(info, "\nmaster_host:"), ValueOf(info, "\nmaster_port:"));
 }
 
+}  // namespace
+
 ServerLogin LoginAt(const engine::Core& core, const std::string& host, uint16_t port) {
   const engine::Config& config = core.config();
   return {net::JoinAddress(host, port), config.masteruser, config.masterauth};
 }
 
-// Null without tls-replication. Reads the files of the certificates.
-Result<std::unique_ptr<net::TlsStream>> EncryptionFor(const engine::Core& core,
-                                                      const net::TlsSlot& tls,
-                                                      const std::string& host) {
-  if (!core.config().tls_replication) return std::unique_ptr<net::TlsStream>();
-  if (tls.Get()->stamp().empty()) {
-    return Status::InvalidArgument(
-        "tls-replication reads the certificates for each connection: name files, not pipes");
-  }
-  return net::TlsContext::DialServer(TlsOptionsOf(core.config()), host, {.own_ca_only = true});
-}
-
-}  // namespace
-
-std::unique_ptr<ServerClient> QueryAsReplica(engine::Core* core, const net::TlsSlot& tls,
-                                             const std::string& host, uint16_t port,
-                                             const std::vector<std::vector<std::string>>& requests,
-                                             ServerClient::Done done, uint64_t timeout_ms) {
-  Result<std::unique_ptr<net::TlsStream>> encryption = EncryptionFor(*core, tls, host);
-  if (!encryption.ok()) {
-    core->RunAfter(0, [done = std::move(done), why = encryption.status()]() mutable { done(why); });
-    return nullptr;
-  }
-  return ServerClient::Query(&core->loop(), LoginAt(*core, host, port),
-                             std::move(encryption).value(), requests, std::move(done), timeout_ms);
+std::unique_ptr<net::TlsStream> EncryptionFor(const engine::Core& core, const net::TlsSlot& tls,
+                                              const std::string& host) {
+  if (!core.config().tls_replication) return nullptr;
+  return tls.Get()->DialNamed(host);
 }
 
 SourceFollower::SourceFollower(engine::Engine* engine, const net::TlsSlot* tls)
@@ -102,9 +82,8 @@ void SourceFollower::Stop() {
 
 ServerLogin SourceFollower::Login() const { return LoginAt(*core_, record_.host, record_.port); }
 
-std::unique_ptr<ServerClient> SourceFollower::Query(
-    const std::vector<std::vector<std::string>>& requests, ServerClient::Done done) const {
-  return QueryAsReplica(core_, *tls_, record_.host, record_.port, requests, std::move(done));
+std::unique_ptr<net::TlsStream> SourceFollower::Encryption() const {
+  return EncryptionFor(*core_, *tls_, record_.host);
 }
 
 void SourceFollower::Tick() {
@@ -154,12 +133,10 @@ void SourceFollower::Tick() {
 }
 
 void SourceFollower::Connect() {
-  Result<std::unique_ptr<net::TlsStream>> encryption = EncryptionFor(*core_, *tls_, record_.host);
-  if (!encryption.ok()) return Drop(encryption.status().message(), kReconnectMs);
   SourceLink::Options options;
   options.login = Login();
   link_address_ = options.login.address;
-  options.tls = std::move(encryption).value();
+  options.tls = Encryption();
   const engine::Config& config = core_->config();
   options.own_port = static_cast<uint16_t>(config.port != 0 ? config.port : config.tls_port);
   if (!config.client_announce.empty()) {
@@ -236,8 +213,8 @@ void SourceFollower::OnRefused(const std::string& why, bool is_master) {
 
 void SourceFollower::AskWhetherItHasAll() {
   if (query_ != nullptr) return;
-  query_ = Query(
-      {std::vector<std::string>{"INFO", "replication"}},
+  query_ = ServerClient::Query(
+      &core_->loop(), Login(), Encryption(), {std::vector<std::string>{"INFO", "replication"}},
       [this](Result<std::vector<resp::Reply>> replies) {
         // Not here, since it is what calls.
         core_->RunAfter(0, [this] { query_.reset(); });
@@ -432,8 +409,9 @@ void SourceFollower::AskSource(const std::vector<std::vector<std::string>>& requ
     waits_ = false;
     Pump();
   };
-  index_query_ = Query(
-      requests, [this, take = std::move(take)](Result<std::vector<resp::Reply>> replies) mutable {
+  index_query_ = ServerClient::Query(
+      &core_->loop(), Login(), Encryption(), requests,
+      [this, take = std::move(take)](Result<std::vector<resp::Reply>> replies) mutable {
         // Not here, since the client is what calls.
         core_->RunAfter(0, std::bind_front(std::move(take), std::move(replies)));
       });
@@ -533,12 +511,13 @@ void SourceFollower::Acknowledge() {
 void SourceFollower::AskWhoLeads() {
   const int64_t now_ms = core_->clock().MonotonicMs();
   if (query_ != nullptr || now_ms < next_query_ms_) return;
-  query_ = Query({std::vector<std::string>{"INFO", "replication"}},
-                 [this](Result<std::vector<resp::Reply>> replies) {
-                   TakeRole(replies);
-                   // Not here, since it is what calls.
-                   core_->RunAfter(0, [this] { query_.reset(); });
-                 });
+  query_ = ServerClient::Query(&core_->loop(), Login(), Encryption(),
+                               {std::vector<std::string>{"INFO", "replication"}},
+                               [this](Result<std::vector<resp::Reply>> replies) {
+                                 TakeRole(replies);
+                                 // Not here, since it is what calls.
+                                 core_->RunAfter(0, [this] { query_.reset(); });
+                               });
 }
 
 bool SourceFollower::IsSuccessor(std::string_view info) const {

@@ -32,13 +32,10 @@
 
 namespace holdfast::redis {
 
-// ServerClient::Query, connected as a replica is. Null when that can't begin; `done` gets the
-// reason in a later turn.
-std::unique_ptr<ServerClient> QueryAsReplica(engine::Core* core, const net::TlsSlot& tls,
-                                             const std::string& host, uint16_t port,
-                                             const std::vector<std::vector<std::string>>& requests,
-                                             ServerClient::Done done,
-                                             uint64_t timeout_ms = ServerClient::kTimeoutMs);
+// How this server connects to a Redis as its replica.
+ServerLogin LoginAt(const engine::Core& core, const std::string& host, uint16_t port);
+std::unique_ptr<net::TlsStream> EncryptionFor(const engine::Core& core, const net::TlsSlot& tls,
+                                              const std::string& host);
 
 class SourceFollower final : public SourceLink::Handler {
  public:
@@ -106,8 +103,7 @@ class SourceFollower final : public SourceLink::Handler {
   void TakeRole(const Result<std::vector<resp::Reply>>& replies);
 
   ServerLogin Login() const;
-  std::unique_ptr<ServerClient> Query(const std::vector<std::vector<std::string>>& requests,
-                                      ServerClient::Done done) const;
+  std::unique_ptr<net::TlsStream> Encryption() const;
 
   engine::Engine* const engine_;
   const net::TlsSlot* const tls_;

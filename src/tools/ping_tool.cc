@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/log.h"
-#include "config/tls_options.h"
 #include "net/event_loop.h"
 #include "redis/server_client.h"
+#include "server/certificates.h"
 #include "server/config_loader.h"
 #include "tools/server_process.h"
 #include "tools/tool_flags.h"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/numbers.h"
-#include "config/tls_options.h"
 #include "net/address.h"
+#include "server/certificates.h"
 
 namespace holdfast::server {
 namespace {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/hash.h"
-#include "config/tls_options.h"
 #include "net/address.h"
+#include "server/certificates.h"
 #include "tools/copy/key_lister.h"
 
 namespace holdfast::server {
