@@ -456,7 +456,7 @@ TEST_CASE("--help finds its topic among other words") {
   CHECK(text({"--restore", "b", "--bootstrap", "-h"}) == Help("restore").value());
   CHECK(text({"--port", "1", "-h"}) == screen);
   CHECK(Loaded({"--log_file", "-h"}).log_file == "-h");
-  CHECK_FALSE(Load({"--rename-command", "flushall", "-h"}).value().exit);
+  CHECK_FALSE(Load({"--rename-command", "nosuch", "-h"}).value().exit);
   CHECK(Loaded({"--requirepass", "-h"}).requirepass == "-h");
   CHECK(Fault({"--help", "maxmemroy"}) ==
         "flag --help: there is no option or tool 'maxmemroy'; did you mean maxmemory?");
