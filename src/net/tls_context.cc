@@ -252,8 +252,10 @@ unsigned OfferSharedKey(SSL* ssl, const char*, char* name, unsigned name_room, u
 }
 
 SSL_CTX* NewContextForSharedKeys() {
+  TlsOptions options;
+  options.protocols = "TLSv1.3";
   // OpenSSL takes such a key for the suites with SHA-256 only.
-  const TlsOptions options{.protocols = "TLSv1.3", .ciphersuites = "TLS_AES_128_GCM_SHA256"};
+  options.ciphersuites = "TLS_AES_128_GCM_SHA256";
   Result<ContextPtr> made = NewContext(options);
   CHECK_MSG(made.ok(), "OpenSSL has no TLS 1.3 with AES-GCM");
   SSL_CTX* const context = made.value().release();
