@@ -19,6 +19,7 @@
 #include "engine/engine.h"
 #include "request/errors.h"
 #include "request/once.h"
+#include "request/room_claim.h"
 #include "resp/writer.h"
 
 namespace holdfast::engine {
@@ -172,8 +173,11 @@ bool LacksMemoryToQueue(const Client& client) {
   return client.queued_bytes > std::max(config.maxmemory_bytes, kSmallQueueBytes);
 }
 
-// Whether a job's worker may have sent the transaction (request/room_claim.h).
+// Whether a job's worker may have sent the transaction, and it fits into the spare room
+// (request/room_claim.h).
 bool GuardsJob(const Client& client) {
+  const uint64_t limit_bytes = client.core->config().maxmemory_bytes;
+  if (client.queued_bytes > WithSpareRoom(limit_bytes) - limit_bytes) return false;
   for (const QueuedCommand& queued : client.queued) {
     if (!queued.command->has(kGuard)) break;
     if (queued.command->has(kGuardsJob)) return true;

@@ -4,10 +4,10 @@
 // The commands of a job's worker are ordinary ones. Its guard tells them from others:
 //
 //   IFSCORE queue job ticket,  ZINCRBY queue 1000 job             takes no room: the job is there
-//   IFSCORE queue job ticket,  ZREM queue job,  SET result ...    takes spare room, beyond the
-//   limit
+//   IFSCORE queue job ticket,  ZREM queue job,  SET result ...    takes spare room
 //
-// Spare room is bounded, since results may be far larger than their jobs, or be further jobs.
+// Spare room lies beyond the limit. It is bounded, since results may be far larger than their jobs,
+// or be further jobs.
 #pragma once
 
 #include <cstdint>

@@ -72,15 +72,19 @@ engine::Task<Status> PutInMemory(engine::Core& core, uint32_t databases) {
 
 }  // namespace
 
+engine::Task<Status> CheckMemoryDatabases(engine::Core& core) {
+  const uint32_t on_disk = core.config().MemoryDatabases() & ~core.engine().DatabasesInMemory();
+  // This node's map may be behind, so the leaders decide.
+  const uint32_t with_keys = co_await ThoseWithKeys(core, on_disk);
+  co_return co_await PutInMemory(core, with_keys);
+}
+
 engine::Task<Status> ApplyMemoryDatabases(engine::Core& core, cluster::Named* named) {
   while (core.access().doubts_users()) co_await engine::Sleep(core, kAskAgainMs);
   const uint32_t wanted = core.config().MemoryDatabases();
   // Without its record, a database would seem to be in memory by a client's choice.
   Status status = co_await named->Begin();
-  // These come first, so that a start which is refused has put none in memory.
-  const uint32_t with_keys = co_await ThoseWithKeys(core, wanted);
-  if (status.ok()) status = co_await PutInMemory(core, with_keys);
-  if (status.ok()) status = co_await PutInMemory(core, wanted & ~with_keys);
+  if (status.ok()) status = co_await PutInMemory(core, wanted);
   if (status.ok()) LogDatabasesInMemory(&core, /*logged=*/0);
   co_return status;
 }

@@ -12,6 +12,9 @@ class Named;
 
 namespace holdfast::server {
 
+// Fails if a database that the option names has keys on disk. It comes before anything else of the
+// configuration is applied, so that a start which is refused changes nothing. On core 0.
+engine::Task<Status> CheckMemoryDatabases(engine::Core& core);
 // Ends when the databases are as the configuration says, which takes leaders. The error says what
 // to change. On core 0.
 engine::Task<Status> ApplyMemoryDatabases(engine::Core& core, cluster::Named* named);

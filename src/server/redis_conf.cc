@@ -160,11 +160,10 @@ class RedisConf {
     }
     if (commands::Table().Find(words[0]) == nullptr) return Status::Ok();
     if (words[1].empty()) return Disable(ToLower(words[0]), where);
-    return Status::InvalidArgument(
-        fmt::format("{0}: commands have no second names. To take {1} from everybody, rename it to "
-                    "\"\". To keep "
-                    "it for some, remove this, and give the other users the rule -{1}",
-                    where, ToLower(words[0])));
+    return Status::InvalidArgument(fmt::format(
+        "{0}: commands have no second names. To take {1} from everybody, rename it to "
+        "\"\". To keep it for some, remove this, and give the other users the rule -{1}",
+        where, ToLower(words[0])));
   }
 
   Status EnableDebug(const std::string& value, const std::string& where) {

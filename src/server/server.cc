@@ -23,6 +23,7 @@
 #include "cluster/members/bootstrap.h"
 #include "cluster/members/left_out.h"
 #include "cluster/members/marks.h"
+#include "cluster/meta/reading.h"
 #include "commands/table.h"
 #include "config/audit.h"
 #include "config/memory_budget.h"
@@ -272,6 +273,13 @@ Status Server::RewriteConfig(const engine::Config& present) {
   // What is in force follows from the data directory. The file keeps what it says.
   config.partitions = loaded_.config.partitions;
   config.durability = loaded_.config.durability;
+  // The next start would be refused, or bring the old password back.
+  cluster::UserMap users;
+  if (cluster::ReadOwnUsers(commands::Table(), config, &users).ok()) {
+    if (const Status fits = cluster::CheckRequirepass(config, users); !fits.ok()) {
+      return Status(fits.code(), fits.message() + ". ACL SAVE puts it into an aclfile");
+    }
+  }
   RETURN_IF_ERROR(RewriteFile(loaded_.file, config));
   // Flags and variables will still win over the file.
   const Result<LoadedConfig> next = LoadConfigAgain(arguments_);

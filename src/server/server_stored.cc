@@ -41,6 +41,12 @@ class StepOfStart {
   std::atomic<bool> is_decided_ = false;
 };
 
+engine::Task<Status> ApplyFiles(engine::Core& core, cluster::OwnFiles* files) {
+  const Status status = co_await CheckMemoryDatabases(core);
+  if (!status.ok()) co_return status;
+  co_return co_await files->Begin();
+}
+
 engine::Task<> HandOutcome(engine::Task<Status> task, std::function<void(const Status&)> then) {
   then(co_await task);
 }
@@ -99,9 +105,10 @@ Status Server::LearnUsers() {
   first.PostFromAnyThread([this, &first, end] {
     users_->CatchUp([this, &first, end](bool changed) {
       const uint64_t before = first.access().users().changed();
-      first.Spawn(HandOutcome(own_files_->Begin(), [&first, end, changed, before](auto& status) {
-        end(changed || first.access().users().changed() != before, status);
-      }));
+      first.Spawn(HandOutcome(ApplyFiles(first, own_files_.get()),
+                              [&first, end, changed, before](auto& status) {
+                                end(changed || first.access().users().changed() != before, status);
+                              }));
     });
   });
   if (step->EndsWithin(kMostStartDelay)) return step->Wait();

@@ -133,13 +133,13 @@ Status CheckDatabases(const engine::Config& config, const StoredDatabases& store
   }
   const uint32_t unnamed = stored.unexplained & ~config.MemoryDatabases();
   if (unnamed == 0) return Status::Ok();
-  return Status::InvalidArgument(fmt::format(
-      "memory-databases doesn't name {0}, but an earlier release has left that in "
-      "memory only, where a restart empties it. To keep it so, add {0} to memory-databases. To "
-      "make "
-      "it durable, send FLUSHDB DISK in each such database, which deletes its keys: at a node that "
-      "runs, or after one start with the option",
-      engine::DatabaseList(unnamed)));
+  return Status::InvalidArgument(
+      fmt::format("memory-databases doesn't name {0}, but an earlier release has left that in "
+                  "memory only, where a restart empties it. To keep it so, add {0} to "
+                  "memory-databases. To make it durable, send FLUSHDB DISK in each such database, "
+                  "which deletes its keys: at a node that "
+                  "runs, or after one start with the option",
+                  engine::DatabaseList(unnamed)));
 }
 
 Status HasKeysOnDisk(uint32_t db) {

@@ -208,6 +208,19 @@ def config_rewrite_is_no_edit():
     equal(option(server.restart(), "maxmemory"), str(400 << 20))
 
 
+@test
+def config_rewrite_writes_no_password_that_the_aclfile_overrides():
+    server = Server(config=file_of("maxmemory: 100mb"), aclfile=file_of())
+    with server.client() as c:
+        c("ACL", "SAVE")
+        for password in ("first", "second"):
+            c("CONFIG", "SET", "requirepass", password)
+            assert "ACL SAVE" in c.error("CONFIG", "REWRITE")
+            equal([c("ACL", "SAVE"), c("CONFIG", "REWRITE")], ["OK", "OK"])
+    server.restart()
+    equal([is_open(server), logs_in(server, "first"), logs_in(server, "second")], [False, False, True])
+
+
 # --- Directives that restrict
 
 
@@ -347,6 +360,16 @@ def memory_databases_never_deletes_keys():
     equal((option(server, "memory-databases"), server.client(db=2)("GET", "durable")), ("", b"1"))
     with server.client(db=2) as c:
         equal((c("FLUSHDB", "DISK", "IFMEMORY"), c("DBSIZE")), ("OK", 1))
+
+
+@test
+def a_start_that_is_refused_for_such_keys_changes_nothing_at_other_nodes():
+    nodes = cluster(partitions=1, cores=1)
+    nodes[0].client(db=3)("SET", "durable", 1)
+    nodes[2].terminate()
+    line = refused_start(nodes[2].command(memory_databases=3, requirepass="new", disabled_commands="get", log_file=temp_dir() / "log")[1:])
+    assert "database 3, which has keys on disk" in line, line
+    equal(nodes[0].client(db=3)("GET", "durable"), b"1")
 
 
 @test

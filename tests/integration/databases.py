@@ -90,6 +90,18 @@ def they_move_in_from_redis_and_out():
 
 
 @test
+def tools_find_out_that_there_are_few():
+    redis = Redis()
+    redis.client()("SET", "low", 0)
+    redis.client(db=5)("SET", "high", 5)
+    imported, copied = Server(databases=4), Server(databases=1)
+    code, said = import_data(redis.snapshot(), "--to", f"127.0.0.1:{imported.port}")
+    assert code == 2 and "keys of databases above 3" in said, said
+    copy(imported, copied)
+    equal([each.client()("KEYS", "*") for each in (imported, copied)], [[b"low"]] * 2)
+
+
+@test
 def indexes_of_missing_databases_are_reported():
     source, copied, imported, folder = Server(databases=32, dbfilename="keys.rdb"), Server(), Server(), temp_dir()
     for db, name in ((15, "kept"), (16, "beyond")):

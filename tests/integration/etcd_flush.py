@@ -43,6 +43,19 @@ def a_flush_leaves_keys_leases_watches_and_the_past():
 
 
 @test
+def a_long_flush_starts_the_leases_anew():
+    server = etcd_server(partitions=1, cores=1)
+    etcd = etcd_of(server)
+    etcd("lease/grant", ID=77, TTL=1000)
+    with server.client() as c:
+        for first in range(0, 500_000, 5000):
+            c("MSET", *(word for i in range(first, first + 5000) for word in (f"page:{i}", 1)))
+        before_ms = c("PTTL", "{etcd}lease:4d")
+        c("FLUSHDB")
+        assert c("PTTL", "{etcd}lease:4d") > before_ms
+
+
+@test
 def a_flush_takes_many_keys_and_other_histories_and_spares_each_keyspace():
     server = etcd_server(partitions=2, cores=1, etcd_keyspaces="ann=own")
     etcd_of(server).put("a")

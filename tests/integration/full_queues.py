@@ -116,7 +116,18 @@ def results_take_only_the_spare_memory():
 
 
 @test
-def and_only_half_of_the_ballast():
+def renewals_and_guards_open_no_way_around_the_limits():
+    with Server(once_max_memory=1).client() as c:
+        c("SET", "large", "x" * MIB)
+        replies = [run(c, ("LOCK", "none", "me", 1000, "XX"), ("GET", "large")) for _ in range(40)]
+        assert "ONCEFULL" in replies[-1] and int(c.info()["once_memory"]) < 36 * MIB
+        c("CONFIG", "SET", "maxmemory", 1)
+        queued = c.pipeline([("MULTI",), guard("none"), *[("SET", "k", "x" * MIB)] * 20, ("DISCARD",)])
+        assert "OOM" in str(queued[-2]), queued
+
+
+@test
+def results_take_only_half_of_the_ballast():
     disk = SmallDisk(400 * MIB, disk_reserve_bytes="64mb", partitions=1)
     with disk.server.client() as c:
         c("ZADD", QUEUE, 0, 0)

@@ -167,7 +167,8 @@ void ClusterChanged(engine::ExecContext& ctx) {
 // CLUSTER PARTITIONS
 void ClusterPartitions(engine::SessionContext& ctx) {
   // A key's name is for those who may read it.
-  const bool tells_keys = ctx.client.unrestricted || ctx.client.user->has_all_rights();
+  const engine::AclUserPtr& user = ctx.client.user;  // a script's client has none
+  const bool tells_keys = ctx.client.unrestricted || (user != nullptr && user->has_all_rights());
   GatherReply<CopiesHere>(
       ctx, FindCopies,
       [&core = ctx.core, tells_keys](std::vector<CopiesHere>& of_cores, resp::Writer& reply) {

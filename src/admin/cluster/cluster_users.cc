@@ -215,8 +215,7 @@ void Replace(ExecContext& ctx) {
 //
 //   EDITED   replaces these users, deletes those without rules, and replaces the password
 //   FIRST    the files may be outdated: adds users, unless any was ever deleted, and closes a
-//   default
-//            user that lets anybody in
+//            default user that lets anybody in
 //   LACKING  the same, but leaves every record as it is
 void Take(ExecContext& ctx) {
   UsersByName users;

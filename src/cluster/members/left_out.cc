@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <list>
 #include <map>
+#include <ranges>
 
 #include "base/fields.h"
 #include "base/rng.h"
@@ -80,8 +81,7 @@ std::string RunningMajority(const LeftOut& left_out, transport::Credentials cred
            raft::MajorityOf(voters.size());
   };
   if (std::ranges::none_of(left_out.voters, has_majority)) return {};
-  std::vector<std::string> addresses;
-  for (const auto& [id, address] : running) addresses.push_back(address);
+  auto addresses = std::ranges::to<std::vector>(std::views::values(running));
   std::ranges::sort(addresses);
   return fmt::format("{}", fmt::join(addresses, ", "));
 }

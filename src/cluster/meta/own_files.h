@@ -6,8 +6,7 @@
 //   there is no last reading     ──▶ only adds users and closes an open default user; see Take in
 //                                    admin/cluster/cluster_users.cc
 //   a cluster lacks the record   ──▶ users and requirepass: from any node that has them; the
-//   options
-//                                    of eviction: from the meta group's leader
+//                                    options of eviction: from the meta group's leader
 //
 // Nothing is opened by leaving it out: without a line or a requirepass, the default user stays as
 // it is. A single node whose users no client has changed has no records, and goes by its files.

@@ -144,10 +144,12 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
   const uint64_t limit_bytes = host_->config().once_max_memory_bytes;
   if (host_->ReceiptBytes() < limit_bytes || caller.waits_already()) return false;
   const RoomClaim claim = ClaimOf(requests);
-  if (claim == RoomClaim::kNone) return false;
-  if (claim == RoomClaim::kSpare && host_->ReceiptBytes() < WithSpareRoom(limit_bytes))
-    return false;
-  return refuse(kOnceFull);
+  if (claim == RoomClaim::kUsual) return refuse(kOnceFull);
+  // Even a renewal leaves a receipt. Those have room of their own, which results can't use up.
+  const uint64_t spare_bytes = WithSpareRoom(limit_bytes);
+  const uint64_t most_bytes = claim == RoomClaim::kNone ? WithSpareRoom(spare_bytes) : spare_bytes;
+  if (host_->ReceiptBytes() >= most_bytes) return refuse(kOnceFull);
+  return false;
 }
 
 void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies, Outcome* outcome) {

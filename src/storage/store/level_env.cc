@@ -309,7 +309,7 @@ class LevelWritableFile final : public leveldb::WritableFile {
 
   leveldb::Status Close() override {
     return Guard([this] {
-      RETURN_IF_ERROR(WriteOut());
+      RETURN_IF_ERROR(guarded_ && kind_ == FileKind::kLog ? EndLog() : WriteOut());
       const Status status = file_->Close();
       file_ = nullptr;
       return status;

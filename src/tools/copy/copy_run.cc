@@ -279,9 +279,7 @@ Result<CopyRun::Databases> CopyRun::AskForDatabases() {
     if (call_.source.database.value_or(database) != database) continue;
     const Result<resp::Reply> selected = node.Ask({"SELECT", std::to_string(database)});
     if (selected.ok() && selected.value().string.starts_with("NOPERM")) continue;
-    if (selected.ok() && selected.value().string.starts_with("ERR") &&
-        database >= data::kDefaultDatabases)
-      break;
+    if (selected.ok() && selected.value().string.starts_with("ERR") && database > 0) break;
     RETURN_IF_ERROR(CheckAnswer(node, selected));
     const Result<int64_t> keys = source_.Count();
     RETURN_IF_ERROR(keys.status());

@@ -106,11 +106,11 @@ class CopyRun {
   std::unique_ptr<redis::ServerClient> target_writes_;
   std::unique_ptr<KeyCopier> copier_;
   std::set<uint64_t> prepared_;
-  std::set<uint64_t> marked_;     // have kCopyMark
-  std::set<uint64_t> not_empty_;  // had keys before, of an interrupted copy or others
-  uint32_t databases_ = data::kDefaultDatabases;  // that the target has
-  std::set<uint64_t> too_high_;                   // databases that Holdfast doesn't have
-  std::set<std::string> libraries_;               // that were copied
+  std::set<uint64_t> marked_;        // have kCopyMark
+  std::set<uint64_t> not_empty_;     // had keys before, of an interrupted copy or others
+  uint32_t databases_ = 1;           // up to the last one that the target lets the user select
+  std::set<uint64_t> too_high_;      // databases that Holdfast doesn't have
+  std::set<std::string> libraries_;  // that were copied
   bool reads_functions_ = true;
   std::vector<std::string> function_faults_;
   ImportReport report_;  // of what is found only once

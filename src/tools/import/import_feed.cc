@@ -111,7 +111,7 @@ class Feed {
 
   // By SELECT, since the user may lack CONFIG GET.
   void AskForDatabases() {
-    for (uint32_t database = databases_; database < data::kLogicalDatabases; ++database) {
+    for (uint32_t database = 1; database < data::kLogicalDatabases; ++database) {
       Ask({"SELECT", std::to_string(database)}, {Asked::kDatabase, "SELECT"});
     }
     Ask({"SELECT", "0"}, {Asked::kLogin, "SELECT"});
@@ -349,7 +349,8 @@ class Feed {
     if (reply.is_error()) return TakeError(reply.string, asked);
     switch (asked.kind) {
       case Asked::kDatabase:
-        ++databases_;
+        ++probed_;
+        databases_ = probed_ + 1;
         return;
       case Asked::kCount:
       case Asked::kKeyspace:
@@ -357,7 +358,8 @@ class Feed {
         return End(
             Status::InvalidArgument(target_.address +
                                     " has keys, and the file has commands that might change them: "
-                                    "name an empty server, or empty this one by FLUSHALL"));
+                                    "name an empty server, or empty this one by FLUSHALL, which "
+                                    "leaves an etcd until HISTORY DROP"));
       case Asked::kKey:
         return report_->Taken(asked.type);
       case Asked::kCommand:
@@ -378,7 +380,10 @@ class Feed {
   }
 
   void TakeError(const std::string& error, const Asked& asked) {
-    if (asked.kind == Asked::kDatabase) return;
+    if (asked.kind == Asked::kDatabase) {
+      ++probed_;
+      return;
+    }
     if (asked.kind == Asked::kCount && (asked.name == "SELECT" || error.starts_with("NOPERM")))
       return;
     // No word of FLUSHALL: whatever it has is somebody else's.
@@ -422,10 +427,11 @@ class Feed {
   std::deque<std::pair<uint32_t, std::vector<std::string>>>
       index_requests_;  // with their databases
   std::deque<Asked> under_way_;
-  uint32_t databases_ = data::kDefaultDatabases;  // that the server has
-  uint32_t database_ = 0;                         // of the snapshot's keys
-  bool has_commands_ = false;                     // some were sent
-  bool is_elsewhere_ = false;                     // they are for a database that Holdfast lacks
+  uint32_t databases_ = 1;     // up to the last one that the server lets the user select
+  uint32_t probed_ = 0;        // the last database that it has answered about
+  uint32_t database_ = 0;      // of the snapshot's keys
+  bool has_commands_ = false;  // some were sent
+  bool is_elsewhere_ = false;  // they are for a database that Holdfast lacks
   // The sizes of output_ and under_way_ at a MULTI whose EXEC hasn't been read. Only during Fill.
   struct Sizes {
     size_t output;

@@ -121,6 +121,8 @@ uint64_t CountKeysBesideEtcds(const ExecContext& ctx) {
 
 // Deletes the partition's keys in database 0, except those that begin with one of the tags.
 void DeleteAllBut(ExecContext& ctx, const std::vector<std::string>& tags) {
+  const Clock& clock = ctx.partition().host()->clock();
+  const int64_t begin_ms = clock.MonotonicMs();
   const Table& table = ctx.partition().keyspace().Logical(0)->table;
   std::vector<std::string> names;
   uint64_t cursor = 0;
@@ -140,6 +142,10 @@ void DeleteAllBut(ExecContext& ctx, const std::vector<std::string>& tags) {
       if (key) ctx.Delete(&key);
     }
   } while (cursor != 0);
+  // Renewals have waited meanwhile, as in an election. After short flushes leases go on, or
+  // frequent ones would keep them for ever.
+  constexpr int64_t kNoticedPauseMs = 100;
+  if (clock.MonotonicMs() - begin_ms >= kNoticedPauseMs) ctx.partition().keyspace().RestartLeases();
 }
 
 // Empties the databases first..last: their numbers mean new physical databases from now on. An etcd

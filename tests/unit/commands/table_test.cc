@@ -26,7 +26,8 @@ TEST_CASE("every row of the whole table is complete") {
     // FUNCTION LOAD and its like have a part that runs on the meta partition, and PUBLISH one that
     // EXEC may run on the partition of its keys.
     const bool publishes = row.parent.empty() && (row.name == "publish" || row.name == "spublish");
-    const bool has_both = publishes || (row.parent == "function" && row.has(engine::kWrite));
+    const bool has_both = publishes || FullName(row) == "cluster|removenode" ||
+                          (row.parent == "function" && row.has(engine::kWrite));
     // What may read the past runs by one or the other, as its words say.
     const bool has_either = row.reads_past != nullptr && row.data != nullptr;
     CHECK((row.data != nullptr && row.session != nullptr) == (has_both || has_either));
