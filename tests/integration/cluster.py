@@ -15,6 +15,7 @@ from pathlib import Path
 
 from harness import PATIENCE, SANITIZER, ReplyError, Server, equal, long, main, ports, refused_start, scaled, skip, temp_dir, test, wait_for
 from nodes import begin_removal, cluster, lead_all, leader_of, members, node, node_id, others, raft, voters
+from placed import placed
 
 # How long a failover may take from kill -9 to the next acknowledged write, with default settings.
 FAILOVER_S = 1.0
@@ -307,7 +308,7 @@ def nodes_come_and_go():
 @test
 def a_node_may_be_killed_once_its_removal_is_answered():
     for asks_itself in (True, False):
-        nodes = cluster(replication_factor=2, partitions=2, cores=1)
+        nodes = placed(size=3, factor=2, partitions=3)
         gone = leader_of(nodes)
         rest = others(nodes, gone)
         name = node_id(gone)
