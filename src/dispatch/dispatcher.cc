@@ -117,6 +117,7 @@ void Reject(Client* client, const Command* command, std::string_view error) {
 void Refuse(Client* client, const Command& command, std::string_view error) {
   // The HTTP port has sent the transaction's commands behind it, and says that none of them ran.
   if (client->by_http && command.has(kBeginsMulti)) client->in_multi = true;
+  client->watch_failed |= command.has(kWatchesKeys) && error == kClusterDown;
   if (!command.has(kRunsQueued)) {
     Reject(client, &command, error);
     return;

@@ -488,6 +488,17 @@ bool RunExecAtOnce(Client* client, Way way, uint32_t id,
   return true;
 }
 
+// Ends a transaction whose keys may have changed unnoticed, since a WATCH has failed.
+void AbortUnwatched(Client* client, TransactionRequest* transaction) {
+  client->watch_failed = false;
+  client->core->forwarding().Unwatch(std::move(transaction->watched));
+  // Null would also say that no earlier attempt with this id has run.
+  const auto is_once = [](const QueuedCommand& one) { return one.command->has(kPrefix); };
+  if (std::ranges::any_of(transaction->queued, is_once)) return ReplyRefused(client, kTryAgain);
+  resp::Writer(client->replies.Begin(nullptr), client->protocol).NullArray();
+  FinishReply(client);
+}
+
 }  // namespace
 
 bool HasSessionCommands(const std::vector<QueuedCommand>& queued) {
@@ -504,6 +515,7 @@ void RunTransaction(Client* client) {
   client->watched.clear();
   Destination where = std::move(client->queued_at);
   ResetTransaction(client);
+  if (client->watch_failed) return AbortUnwatched(client, transaction.get());
   if (!JudgeQueued(client, transaction.get())) return;
   transaction->publishes_on_partition = PublishesOnPartition(*client, transaction->queued);
   for (const WatchedKey& watch : transaction->watched) where.Add(watch.partition);

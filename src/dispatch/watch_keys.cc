@@ -22,6 +22,7 @@ namespace holdfast::engine {
 void UnwatchAll(Client* client) {
   client->core->forwarding().Unwatch(std::move(client->watched));
   client->watched.clear();
+  client->watch_failed = false;
 }
 
 namespace {
@@ -34,6 +35,7 @@ struct Watching {
 
 // All keys are watched, or one of them can't be.
 void FinishWatch(Client* client, const Watching& watching) {
+  client->watch_failed |= !watching.error.empty();
   client->replies.Begin(nullptr)->append(watching.error.empty() ? "+OK\r\n" : watching.error);
   FinishReply(client);
 }

@@ -556,6 +556,14 @@ int64_t Connection::MsSinceAck() const {
   return info.tcpi_last_ack_recv;
 }
 
+bool Connection::PeerLeftAfterWaiting(int64_t ms) const {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (getsockopt(fd(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
+  const bool has_left = info.tcpi_state == TCP_CLOSE_WAIT || info.tcpi_state == TCP_CLOSE;
+  return has_left && info.tcpi_last_data_recv >= ms;
+}
+
 Status Connection::SetNoDelay(bool on) {
   return SetOption(fd(), IPPROTO_TCP, TCP_NODELAY, on ? 1 : 0, "TCP_NODELAY");
 }

@@ -135,6 +135,8 @@ class Connection {
   // Since the peer's system has last acknowledged something, whatever the peer itself does; 0 when
   // that isn't known.
   int64_t MsSinceAck() const;
+  // Whether the peer has closed its side, and its last bytes came at least `ms` ago.
+  bool PeerLeftAfterWaiting(int64_t ms) const;
   // "10.0.0.1:6379", "[::1]:6379". The peer's is known also after closing.
   const std::string& peer_address() const { return peer_address_; }
   std::string local_address() const { return LocalAddress(socket_.fd()); }

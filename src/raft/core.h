@@ -67,6 +67,9 @@ class Group::Core {
   struct Peer {
     NodeId id;
     Progress progress;
+    // The latest configuration when it became a peer. Until it has that, it may still throw its
+    // state away for an earlier removal (leave.cc).
+    uint64_t member_since = 0;
     bool active = false;       // answered since the last check of the quorum
     bool was_active = false;   // and before that one
     uint64_t acked_round = 0;  // the newest read round it has answered

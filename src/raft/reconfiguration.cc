@@ -61,7 +61,7 @@ bool Group::Core::IsPromotable(const Peer& peer) const {
   const uint64_t most =
       geography_.has_distant_members ? config_.max_inflight_bytes : config_.max_promotion_lag_bytes;
   return !peer.lacks_state && peer.progress.state() == Progress::State::kPipeline &&
-         match >= log_.base().index && log_.BytesAfter(match) <= most;
+         match >= std::max(log_.base().index, peer.member_since) && log_.BytesAfter(match) <= most;
 }
 
 void Group::Core::FinishChange() {

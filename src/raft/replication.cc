@@ -37,7 +37,8 @@ void Group::Core::AddPeers(uint64_t next) {
       if (node == config_.self || FindPeer(node) != nullptr) continue;
       peers_.push_back(
           {.id = node,
-           .progress = Progress(next, config_.max_inflight_appends, config_.max_inflight_bytes)});
+           .progress = Progress(next, config_.max_inflight_appends, config_.max_inflight_bytes),
+           .member_since = configurations_.back().index});
     }
   }
 }

@@ -110,8 +110,17 @@ Session::~Session() {
 
 // ---- Input
 
+bool Session::HasGivenUp() const {
+  constexpr int64_t kLeastTimeoutMs = 1000;
+  return core->engine().in_cluster() && connection_.PeerLeftAfterWaiting(kLeastTimeoutMs);
+}
+
 void Session::OnData(std::string_view bytes) {
   last_interaction_ms = core->clock().MonotonicMs();
+  if (list_->HasStalled(last_interaction_ms) && HasGivenUp()) {
+    TakeOfferBack();
+    return Close("it has left while this node stood still");
+  }
   core->stats()->input_bytes += bytes.size();
   ++core->stats()->reads;
   if (offered_) {

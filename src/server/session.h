@@ -72,6 +72,9 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   void Continue(MovedSession moved);
 
  private:
+  // Whether the client has stopped waiting for the bytes that have just been read, while this node
+  // stood still. Many libraries send those requests again on a new connection.
+  bool HasGivenUp() const;
   // Gives the client to core 0, and destroys this.
   void Move();
   // Takes requests from `input` until none is whole or the client has to wait; returns how many
@@ -193,6 +196,11 @@ class SessionList {
   // maxmemory-clients: closes this core's largest clients until those of all cores together are
   // below the limit.
   void EvictClients();
+  // Whether the loop has stood still for about kStallMs or more, until a moment ago.
+  bool HasStalled(int64_t now_ms) const {
+    return now_ms - checked_ms_ >= kStallMs || now_ms < stall_counts_until_ms_;
+  }
+  static constexpr int64_t kStallMs = 1500;
   Throttle& throttle() { return throttle_; }
   SessionList* first() { return first_; }
 
@@ -208,6 +216,8 @@ class SessionList {
   Throttle throttle_;
   bool closed_ = false;         // CloseAll was called
   bool none_to_evict_ = false;  // as of the last check
+  int64_t checked_ms_;          // monotonic, as is the next one
+  int64_t stall_counts_until_ms_ = 0;
   net::Timer check_;
 };
 

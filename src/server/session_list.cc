@@ -17,7 +17,11 @@ constexpr uint64_t kCheckMs = 500;
 }  // namespace
 
 SessionList::SessionList(engine::Core* core, SessionList* first)
-    : core_(core), first_(first == nullptr ? this : first), throttle_(core), check_(&core->loop()) {
+    : core_(core),
+      first_(first == nullptr ? this : first),
+      throttle_(core),
+      checked_ms_(core->clock().MonotonicMs()),
+      check_(&core->loop()) {
   check_.Start(kCheckMs, kCheckMs, [this] { CheckAll(); });
 }
 
@@ -110,6 +114,9 @@ void SessionList::CloseAll() {
 
 void SessionList::CheckAll() {
   const int64_t now_ms = core_->clock().MonotonicMs();
+  // Connections that have waited to be accepted are read some turns later.
+  if (now_ms - checked_ms_ >= kStallMs) stall_counts_until_ms_ = now_ms + kStallMs;
+  checked_ms_ = now_ms;
   // Closing ends in a callback later in the turn, so the list doesn't change under the loop.
   for (auto& [id, session] : sessions_) session->Check(now_ms);
   none_to_evict_ = false;

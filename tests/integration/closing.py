@@ -84,7 +84,7 @@ def a_wait_behind_a_half_close_costs_no_earlier_reply():
 
 @test
 def a_half_close_in_a_pause_costs_no_earlier_reply():
-    nodes = cluster(partitions=4, cores=1, rebalance="no", cluster_election_timeout=3000)
+    nodes = cluster(partitions=4, cores=1, rebalance="no", cluster_election_timeout=5000, cluster_retry_timeout=20_000)
     lead_all(nodes[0], 4)
     with nodes[1].client() as admin, nodes[1].client() as c:
         wait_for("it knows the leader", lambda: admin.ask("CLUSTER", "READY") == "OK")

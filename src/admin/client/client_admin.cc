@@ -178,6 +178,13 @@ void ClientKill(SessionContext& ctx) {
                     });
 }
 
+// Any node takes writes, so a pause has to hold the clients of all.
+void OrderAtAllNodes(SessionContext& ctx, const PauseOrder& order) {
+  ReplyFromAllNodes(ctx, {.names = order.Words(), .pattern = {}, .of_clients = true},
+                    /*whole=*/true,
+                    [](const cluster::ClusterSubscribers&, resp::Writer& reply) { reply.Ok(); });
+}
+
 void ClientPause(SessionContext& ctx) {
   bool only_writes = false;
   if (ctx.args.size() > 4) {
@@ -202,17 +209,11 @@ void ClientPause(SessionContext& ctx) {
     ctx.Error("ERR timeout is out of range");
     return;
   }
-  OnAllCores(ctx, [until_ms = now_ms + timeout_ms, only_writes](Core& core) {
-    // A pause that is under way is never made shorter or weaker, as in Redis.
-    const Core::Pause& now = core.pause();
-    const bool all_wait = now.until_ms != 0 && !now.only_writes;
-    core.SetPause({std::max(until_ms, now.until_ms), only_writes && !all_wait});
-  });
+  OrderAtAllNodes(ctx,
+                  {only_writes ? PauseOrder::Kind::kWrites : PauseOrder::Kind::kAll, timeout_ms});
 }
 
-void ClientUnpause(SessionContext& ctx) {
-  OnAllCores(ctx, [](Core& core) { core.SetPause({}); });
-}
+void ClientUnpause(SessionContext& ctx) { OrderAtAllNodes(ctx, {}); }
 
 // On the core of the client that is to be unblocked.
 void UnblockAt(Core* core, uint64_t id, engine::WaitEnd why, std::shared_ptr<Deferred> deferred) {
@@ -263,8 +264,8 @@ constexpr Row kClientAdminRows[] = {
         "PUBSUB>] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME yes/no] [MAXAGE maxage]>",
         "Closes the connections that fit all filters, at all nodes", "O(N) for N connections"),
     Row("client|pause", ClientPause, -3, kAdmin | kNoscript | kLoading | kStale, "2.9.50",
-        "timeout [WRITE | ALL]", "Holds back this node's requests, or only its writes, for a while",
-        "O(1)"),
+        "timeout [WRITE | ALL]",
+        "Holds back the requests of all nodes' clients, or only their writes, for a while", "O(1)"),
     Row("client|unpause", ClientUnpause, 2, kAdmin | kNoscript | kLoading | kStale, "6.2.0", "",
         "Ends a CLIENT PAUSE early", "O(N) for N connections"),
     Row("client|unblock", ClientUnblock, -3, kAdmin | kNoscript | kLoading | kStale, "5.0.0",

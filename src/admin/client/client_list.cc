@@ -12,6 +12,9 @@
 namespace holdfast::commands {
 namespace {
 
+// By PauseOrder::Kind.
+constexpr std::string_view kPauseWords[] = {"unpause", "pause-writes", "pause-all"};
+
 using engine::SubscriptionKind;
 
 // Length of "<prefix><n>\r\n".
@@ -122,6 +125,28 @@ bool ClientFilter::Matches(const engine::Client& client) const {
   return ids.empty() || ids.contains(client.id);
 }
 
+// A node of 0.5.0 ignores these words, since their number is even.
+std::vector<std::string> PauseOrder::Words() const {
+  return {std::string(kPauseWords[static_cast<size_t>(kind)]), std::to_string(timeout_ms)};
+}
+
+bool PauseOrder::Parse(const std::vector<std::string>& words) {
+  if (words.size() != 2 || !ParseInt64(words[1], &timeout_ms) || timeout_ms < 0) return false;
+  const auto* const word = std::ranges::find(kPauseWords, words[0]);
+  kind = static_cast<Kind>(word - std::begin(kPauseWords));
+  return word != std::end(kPauseWords);
+}
+
+void PauseOrder::Apply(engine::Core& core) const {
+  if (kind == Kind::kEnd) return core.SetPause({});
+  const int64_t now_ms = core.clock().MonotonicMs();
+  const int64_t until_ms = now_ms + std::min(timeout_ms, INT64_MAX - now_ms);
+  // A pause that is under way is never made shorter or weaker, as in Redis.
+  const engine::Core::Pause& present = core.pause();
+  const bool all_wait = present.until_ms != 0 && !present.only_writes;
+  core.SetPause({std::max(until_ms, present.until_ms), kind == Kind::kWrites && !all_wait});
+}
+
 std::vector<std::string> ClientQuery::Words() const {
   std::vector<std::string> words = {kills ? "kill" : "list", std::to_string(asking),
                                     std::to_string(request_bytes)};
@@ -174,6 +199,10 @@ bool ClientQuery::Parse(const std::vector<std::string>& words) {
 
 std::map<std::string, int64_t> AskClients(engine::Core& core,
                                           const std::vector<std::string>& words) {
+  if (PauseOrder order; order.Parse(words)) {
+    order.Apply(core);
+    return {};
+  }
   ClientQuery query;
   if (!query.Parse(words)) return {};
   std::vector<engine::Client*> matching;

@@ -50,6 +50,18 @@ struct ClientFilter {
   bool Matches(const engine::Client& client) const;
 };
 
+// What CLIENT PAUSE or UNPAUSE tells one core, in the same way as a ClientQuery.
+struct PauseOrder {
+  enum class Kind : uint8_t { kEnd, kWrites, kAll };
+  Kind kind = Kind::kEnd;
+  int64_t timeout_ms = 0;
+
+  std::vector<std::string> Words() const;
+  // False: they are none.
+  [[nodiscard]] bool Parse(const std::vector<std::string>& words);
+  void Apply(engine::Core& core) const;
+};
+
 // What CLIENT LIST or KILL asks the clients of one core; as words it reaches other nodes, too.
 struct ClientQuery {
   bool kills = false;

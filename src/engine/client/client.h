@@ -114,7 +114,10 @@ class Client {
   // The database of the next request, which may be queued.
   uint32_t next_db() const { return queued.empty() ? db : DatabaseAfter(queued.back()); }
   std::vector<WatchedKey> watched;  // added to by AddWatched only
-  size_t watched_bytes = 0;         // of these, if there are any; see memory_bytes
+  // A WATCH was refused for a passing reason. Redis knows none, so libraries don't look at the
+  // reply, and EXEC has to fail instead.
+  bool watch_failed = false;
+  size_t watched_bytes = 0;  // of these, if there are any; see memory_bytes
   void AddWatched(WatchedKey key) {
     // The partition keeps the name as well.
     constexpr size_t kAround = sizeof(WatchedKey) + 64;

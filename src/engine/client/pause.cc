@@ -1,5 +1,5 @@
-// CLIENT PAUSE: which requests wait until it ends. It concerns the clients of this node; requests
-// from other nodes are served.
+// CLIENT PAUSE: which requests wait until it ends. Each node holds its own clients, and serves
+// the requests that other nodes have sent already.
 #include "base/check.h"
 #include "engine/core.h"
 #include "engine/engine.h"
