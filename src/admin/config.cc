@@ -326,8 +326,9 @@ void ConfigRewrite(SessionContext& ctx) {
   }
   // One rewrite at a time, of the newest options. It blocks core 0 for a small file's write.
   Deferred::InTurn(ctx, [](Core& first, const std::shared_ptr<Deferred>& deferred) {
-    const Status status = ServicesOf(first).process.RewriteConfig(first.config());
-    if (status.ok()) return Accept(first, deferred);
+    const Status status = ServicesOf(first).process.RewriteConfig(
+        first.config(), [&first, deferred] { Accept(first, deferred); });
+    if (status.ok()) return;
     LogWarning("CONFIG REWRITE failed: {}", status.message());
     Refuse(first, deferred, "ERR Rewriting config file: " + status.message());
   });

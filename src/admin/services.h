@@ -59,8 +59,9 @@ class Process {
   virtual net::TlsSlot& tls() = 0;
   // An absolute path; empty without one. Any thread.
   virtual const std::string& config_file() const = 0;
-  // CONFIG REWRITE. REQUIRES: there is a file.
-  virtual Status RewriteConfig(const engine::Config& config) = 0;
+  // CONFIG REWRITE. Unless it fails, `done` is called on core 0 once the next start knows that the
+  // file wasn't edited. REQUIRES: there is a file.
+  virtual Status RewriteConfig(const engine::Config& config, absl::AnyInvocable<void()> done) = 0;
 };
 
 // Of SAVE and BGSAVE. Any thread.

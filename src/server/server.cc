@@ -268,7 +268,7 @@ void Server::LoadCertificates(const engine::Config& config, CertificatesRead don
   });
 }
 
-Status Server::RewriteConfig(const engine::Config& present) {
+Status Server::RewriteConfig(const engine::Config& present, absl::AnyInvocable<void()> done) {
   engine::Config config = present;
   // What is in force follows from the data directory. The file keeps what it says.
   config.partitions = loaded_.config.partitions;
@@ -283,7 +283,7 @@ Status Server::RewriteConfig(const engine::Config& present) {
   RETURN_IF_ERROR(RewriteFile(loaded_.file, config));
   // Flags and variables will still win over the file.
   const Result<LoadedConfig> next = LoadConfigAgain(arguments_);
-  if (next.ok()) own_files_->NoteOptions(next.value().config);
+  own_files_->NoteOptions(next.ok() ? next.value().config : config, std::move(done));
   return Status::Ok();
 }
 

@@ -119,7 +119,7 @@ class Server final : private commands::Process {
   void LoadCertificates(const engine::Config& config, CertificatesRead done) override;
   net::TlsSlot& tls() override { return tls_; }
   const std::string& config_file() const override { return loaded_.file; }
-  Status RewriteConfig(const engine::Config& present) override;
+  Status RewriteConfig(const engine::Config& present, absl::AnyInvocable<void()> done) override;
 
   // Makes what lives on the cores besides clients. `own_users`: those of this node's files.
   void MakeServices(cluster::UserMap own_users);

@@ -118,9 +118,9 @@ def results_take_only_the_spare_memory():
 @test
 def renewals_and_guards_open_no_way_around_the_limits():
     with Server(once_max_memory=1).client() as c:
-        c("SET", "large", "x" * MIB)
-        replies = [run(c, ("LOCK", "none", "me", 1000, "XX"), ("GET", "large")) for _ in range(40)]
-        assert "ONCEFULL" in replies[-1] and int(c.info()["once_memory"]) < 36 * MIB
+        c("SET", "large", "x" * 30_000)
+        replies = [run(c, ("LOCK", "none", "me", 1000, "XX"), ("GET", "large")) for _ in range(1300)]
+        assert "ONCEFULL" in str(replies[-1]) and int(c.info()["once_memory"]) < 36 * MIB
         c("CONFIG", "SET", "maxmemory", 1)
         queued = c.pipeline([("MULTI",), guard("none"), *[("SET", "k", "x" * MIB)] * 20, ("DISCARD",)])
         assert "OOM" in str(queued[-2]), queued

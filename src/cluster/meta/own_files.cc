@@ -210,9 +210,9 @@ void OwnFiles::NoteUsers(const UserMap& users, absl::AnyInvocable<void()> done) 
   core_->Spawn(Store(std::move(done)));
 }
 
-void OwnFiles::NoteOptions(const engine::Config& config) {
+void OwnFiles::NoteOptions(const engine::Config& config, absl::AnyInvocable<void()> done) {
   reading_.SetOptions(config);
-  core_->Spawn(Store(nullptr));
+  core_->Spawn(Store(std::move(done)));
 }
 
 engine::Task<std::optional<Status>> OwnFiles::TryToStore(const Reading& reading) {

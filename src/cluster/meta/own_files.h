@@ -44,7 +44,7 @@ class OwnFiles {
 
   // The server has read or written the files: what they say now is no edit.
   void NoteUsers(const UserMap& users, absl::AnyInvocable<void()> done);
-  void NoteOptions(const engine::Config& config);
+  void NoteOptions(const engine::Config& config, absl::AnyInvocable<void()> done);
 
  private:
   void FindEditedUsers(const Reading& last);
