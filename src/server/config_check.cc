@@ -24,6 +24,7 @@
 #include "server/certificates.h"
 #include "server/import/first_start.h"
 #include "server/stored_databases.h"
+#include "storage/identity.h"
 
 namespace holdfast::server {
 namespace {
@@ -200,7 +201,8 @@ Status CheckMarks(const engine::Config& config) {
   }
   // It may be a founder that has lost its disk, and would grant its cluster's locks again.
   std::error_code error;
-  const bool is_new = !fs::exists(fs::path(config.dir) / "wal", error);
+  const bool is_new = !fs::exists(config.dir + "/wal", error) &&
+                      !fs::exists(config.dir + storage::kImportingFile, error);
   if (is_new && config.cluster_port != 0 && config.cluster_nodes.empty() && config.join.empty()) {
     return Contradiction(
         "this node is new and has a cluster-port, but no cluster to enter: set cluster-nodes or "

@@ -161,7 +161,7 @@ def systemd_is_told():
 def systemd_does_not_wait_for_other_nodes():
     manager = Manager()
     own, other = ports.take(), ports.take()
-    server = Server(start=False, cluster_port=own, cluster_nodes=f"127.0.0.1:{own} 127.0.0.1:{other}")
+    server = Server(start=False, cluster_port=own, cluster_secret="secret", cluster_nodes=f"127.0.0.1:{own} 127.0.0.1:{other}")
     server.launch({"NOTIFY_SOCKET": manager.name})
     equal(manager.hears(), "READY=1\nSTATUS=Waits for other nodes")
     server.kill()

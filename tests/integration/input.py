@@ -195,7 +195,7 @@ def variables_of_a_service_named_holdfast():
 def a_client_port_in_join():
     for password in ("", "secret"):
         other = Server(requirepass=password)
-        server = Server(start=False, cluster_port=ports.take(), join=f"127.0.0.1:{other.port}")
+        server = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", join=f"127.0.0.1:{other.port}")
         server.launch()
         wait_for("it says so", lambda server=server: lines_with(server, "that is a client port; give the cluster-port"))
         time.sleep(1)  # it goes on dialing five times a second

@@ -448,7 +448,7 @@ def a_first_start_that_would_lose_something_is_refused():
 
     key, end = b"\0\1k\1v", b"\xff" + bytes(8)
     sound = b"REDIS0010" + key + end
-    is_refused(sound, "cluster-port", "--cluster-port", ports.take(), "--cluster-secret", "secret")
+    is_refused(sound, "imports nothing", "--cluster-port", ports.take(), "--cluster-secret", "secret", "--join", "127.0.0.1:1")
     is_refused(sound, "memory-databases", "--memory-databases", "all")
     for other in ("appendonly.aof", "appendonlydir/base", "logs/shop.aof.manifest"):
         is_refused(sound, "need a running server", other=other)
