@@ -147,7 +147,7 @@ def one_node_with_tls_zones_metrics_and_backups_becomes_a_cluster():
         equal(other.name, "other-20200101T000000Z.gz")
         restore = [BINARY, "--restore", "-", "--dir", folder / "data"]
         subprocess.run(restore, input=gzip.decompress(new.read_bytes()), env=clean_environment(), check=True, capture_output=True)
-        equal(Server(folder / "data").client()("GET", "greeting"), b"hello")
+        equal(Server(folder / "data", login={"password": PASSWORD}).client()("GET", "greeting"), b"hello")
 
 
 def lose(api: Kubernetes, kubelet: Kubelet, number: int) -> None:

@@ -511,7 +511,8 @@ def a_cluster_whose_links_are_encrypted():
     joins_in_vain(seed, "alert unknown ca", **tls_node(folder, "other"))
     joins_in_vain(seed, "secrets are not the same", **(tls_node(folder) | {"cluster_secret": "wrong"}))
     # A client's certificate is one of the CA, but no secret.
-    joins_in_vain(seed, "a cluster secret is set here, and none on the peer", **(tls_node(folder) | {"cluster_secret": ""}))
+    without_secret = Server(start=False, cluster_port=ports.take(), join="127.0.0.1:1", **(tls_node(folder) | {"cluster_secret": ""}))
+    assert "needs a cluster-secret" in refused_start(without_secret.command()[1:])
     log = seed.log_text()
     assert "is not let in: TLS: " in log, log
     # A leader that goes, and comes again.
