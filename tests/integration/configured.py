@@ -177,8 +177,10 @@ def one_nodes_edit_reaches_all_and_a_stale_file_changes_nothing():
 
 
 @test
-def a_restored_backup_takes_the_password_of_its_own_configuration():
+def a_restored_backup_keeps_its_password_unless_the_configuration_has_one():
     backup = take(node(requirepass="old", login={"password": "old"}), password="old")
+    plain = Server(restore(backup)[0])
+    equal((is_open(plain), logs_in(plain, "old")), (False, True))
     server = Server(restore(backup)[0], requirepass="new")
     equal((logs_in(server, "old"), logs_in(server, "new")), (False, True))
 

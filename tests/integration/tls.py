@@ -510,9 +510,6 @@ def a_cluster_whose_links_are_encrypted():
     joins_in_vain(seed, "certificate verify failed", **tls_node(folder, "other", "other-ca"))
     joins_in_vain(seed, "alert unknown ca", **tls_node(folder, "other"))
     joins_in_vain(seed, "secrets are not the same", **(tls_node(folder) | {"cluster_secret": "wrong"}))
-    # A client's certificate is one of the CA, but no secret.
-    without_secret = Server(start=False, cluster_port=ports.take(), join="127.0.0.1:1", **(tls_node(folder) | {"cluster_secret": ""}))
-    assert "needs a cluster-secret" in refused_start(without_secret.command()[1:])
     log = seed.log_text()
     assert "is not let in: TLS: " in log, log
     # A leader that goes, and comes again.
@@ -560,7 +557,7 @@ class Stranger:
         self.c = Client(int(server.options["cluster_port"]), tls=tls, timeout=30 * SLOWNESS)
         self.secret = secret
         address = b"\x0b127.0.0.1:1"
-        self.hello = struct.pack("<4sHHIBQQQIII", b"HFHL", 1, 0xFFFF, 1, 1, cluster_id, node_id, 0, 0, 1, 1)
+        self.hello = struct.pack("<4sHHIBQQQIII", b"HFHL", 1, 0xFFFF, 1, bool(secret), cluster_id, node_id, 0, 0, 1, 1)
         self.hello += address + address + random.randbytes(32)
 
     def enter(self):
@@ -601,6 +598,9 @@ def P14_neither_joins_nor_reads():
     stranger, answer = speaks(good, b"secret", 0)
     equal(answer, "OK")
     stranger.c.close()
+    # A client's certificate is one of the CA, but no secret.
+    _, answer = speaks(good, b"", 0)
+    assert isinstance(answer, ReplyError) and "a cluster secret is set here, and none on the peer" in str(answer), answer
     # Another secret; another cluster's id.
     _, answer = speaks(good, b"wrong", 0)
     assert isinstance(answer, ReplyError) and "secrets are not the same" in str(answer), answer
