@@ -29,5 +29,8 @@ inline constexpr uint16_t kProtocolWithEncryptedLinks = 8;
 
 // DUMP has a key's fence and a stream's requests (rdb/dump.h). RESTORE of 0.5.0 would refuse those.
 inline constexpr uint16_t kProtocolWithWholeCopies = 8;
+// What makes a cluster answer as one Redis would: the order of a connection's requests, reads of
+// one moment, and messages without gaps.
+inline constexpr uint16_t kProtocolWithOneOrder = 8;
 
 }  // namespace holdfast
