@@ -242,6 +242,7 @@ Status ReadPart(ByteReader* in, std::vector<Place>* needs, bool* is_part) {
     case NoteKind::kApplied:
     case NoteKind::kInMemory:
     case NoteKind::kRecalled:
+    case NoteKind::kMessages:
       return Status::Ok();
   }
   return Status::Unsupported("note of an unknown kind " + std::to_string(kind));

@@ -126,6 +126,9 @@ enum class NoteKind : char {
   // These two concern all attempts of the origin up to that one, unless they have an earlier note.
   kInMemory = 'M',  // they may have changed keys in memory, which outlast this term
   kRecalled = 'C',  // they will never run
+  // Of no attempt: its replies are what a request publishes, and its number is the leader's time of
+  // day in ms (partition/reply/logged_messages.h). Not known to 0.5.0.
+  kMessages = 'P',
 };
 
 struct Note {

@@ -35,6 +35,7 @@ struct TransactionRequest {
   std::vector<QueuedCommand> queued;
   std::vector<WatchedKey> watched;
   bool publishes_on_partition = false;  // see PublishesOnPartition
+  std::vector<size_t> messages;         // the places in `queued` of those that its user may publish
 
   bool RunsOnPartition(const QueuedCommand& one) const {
     if (!one.refusal.empty()) return false;
@@ -73,6 +74,22 @@ bool PublishesOnPartition(const Client& client, const std::vector<QueuedCommand>
     return RunsScript(*queued.command) && queued.refusal.empty();
   };
   return std::any_of(first, all.end(), may_publish) && MayPublishOnPartition(client, all);
+}
+
+// For a transaction whose session commands won't run, since its client is gone or gets `error`.
+// Its messages are due all the same if it has committed. If nobody knows that, their subscribers
+// are closed.
+void SettleMessages(Core* home, const TransactionRequest& transaction, std::string_view error) {
+  if (transaction.publishes_on_partition || transaction.messages.empty()) return;
+  transport::Envelope lost{.kind = transport::Envelope::Kind::kLoss};
+  for (const size_t place : transaction.messages) {
+    const QueuedCommand& queued = transaction.queued[place];
+    const Args args = queued.args.args();
+    const PubSub::Publication message{queued.command->is_sharded(), args[1], args[2]};
+    if (error.empty()) home->Publish(transport::Envelope::Of(message), /*age_ms=*/0);
+    lost.loss.Add(message.sharded, message.channel);
+  }
+  if (SaysInDoubt(error)) home->Publish(std::move(lost), /*age_ms=*/0);
 }
 
 // A SELECT that the user may not run any more changes nothing for the commands after it.
@@ -182,6 +199,7 @@ void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t 
   std::string bytes;
   resp::Writer writer(&bytes, client->protocol);
   if (!outcome.error.empty()) {
+    SettleMessages(client->core, transaction, outcome.error);
     writer.Error(outcome.refused ? ErrorOfExec(outcome.error) : outcome.error);
   } else if (!outcome.executed) {
     writer.NullArray();
@@ -310,7 +328,10 @@ Operation::Description DescribeExec(const Client& client,
   request.watched = std::move(transaction->watched);
   description.answer = [home = client.core, transaction](const Operation& own, PeerReply outcome) {
     Client* const owner = home->FindClient(own.reply.client);
-    if (owner == nullptr) return;
+    if (owner == nullptr) {
+      if (outcome.executed) SettleMessages(home, *transaction, outcome.error);
+      return;
+    }
     ReplyOutcome(owner, *transaction, own.request.commands.size(), own.reply_slot(),
                  std::move(outcome));
   };
@@ -381,11 +402,16 @@ void AnswerMultiPartitionExec(Client* client,
                               Repetition repetition) {
   if (!result.refusal.empty()) return ReplyRefused(client, result.refusal);
   if (HasSessionCommands(transaction->queued) && (result.executed || result.has_points())) {
-    auto reply = [transaction, outcome = OutcomeOf(result, std::move(replies)),
+    auto reply = [home = client->core, transaction, outcome = OutcomeOf(result, std::move(replies)),
                   describe = std::move(repetition.describe)](Client* owner,
                                                              const Passage& passage) mutable {
-      if (passage.is_undone) return StartExec(owner, describe(*owner));
       if (!passage.error.empty()) outcome.error = passage.error;
+      if (owner == nullptr) {
+        if (outcome.executed && !passage.is_undone)
+          SettleMessages(home, *transaction, outcome.error);
+        return;
+      }
+      if (passage.is_undone) return StartExec(owner, describe(*owner));
       const size_t count = outcome.replies.size();
       ReplyOutcome(owner, *transaction, count, /*slot=*/0, std::move(outcome));
     };
@@ -404,6 +430,15 @@ void AnswerMultiPartitionExec(Client* client,
   KeepExec(client, *transaction, std::move(repetition));
 }
 
+void SettleMessagesWhenFinal(Core* home, const std::shared_ptr<TransactionRequest>& transaction,
+                             const ExecResult& result) {
+  if (!result.executed || !result.refusal.empty() || transaction->messages.empty()) return;
+  WhenGatesOpen(home->forwarding(), home->number(), GatesOf(home->forwarding(), result),
+                result.is_write, [home, transaction](const Passage& passage) {
+                  if (!passage.is_undone) SettleMessages(home, *transaction, passage.error);
+                });
+}
+
 // What is queued, or watched, is in several partitions.
 void RunMultiPartitionExec(Client* client, const std::shared_ptr<TransactionRequest>& transaction,
                            const Destination& where, const Once* once) {
@@ -420,7 +455,7 @@ void RunMultiPartitionExec(Client* client, const std::shared_ptr<TransactionRequ
                                  const Operation& own, Partition* first, const ExecResult& result,
                                  std::vector<std::string> replies) {
     Client* const owner = home->FindClient(own.reply.client);
-    if (owner == nullptr) return;
+    if (owner == nullptr) return SettleMessagesWhenFinal(home, transaction, result);
     AnswerMultiPartitionExec(owner, transaction, result, std::move(replies),
                              RepetitionOf(transaction, own, result));
     WaitForAnnouncement(owner, first, result);
@@ -518,6 +553,10 @@ void RunTransaction(Client* client) {
   if (client->watch_failed) return AbortUnwatched(client, transaction.get());
   if (!JudgeQueued(client, transaction.get())) return;
   transaction->publishes_on_partition = PublishesOnPartition(*client, transaction->queued);
+  for (size_t i = 0; i < transaction->queued.size(); ++i) {
+    const QueuedCommand& queued = transaction->queued[i];
+    if (Publishes(queued) && MayRun(*client, queued)) transaction->messages.push_back(i);
+  }
   for (const WatchedKey& watch : transaction->watched) where.Add(watch.partition);
   Once name;
   const Once* const once = NameTransaction(*client, *transaction, &name) ? &name : nullptr;

@@ -61,7 +61,7 @@ void WhenFinal(Client* client, const ExecResult& result, AfterGates then) {
   Core* const home = client->core;
   auto go_on = [home, id = client->id, then = std::move(then)](const Passage& passage) mutable {
     Client* const owner = home->FindClient(id);
-    if (owner == nullptr) return;
+    if (owner == nullptr) return then(nullptr, passage);
     owner->Release();
     then(owner, passage);
     owner->GateOpened();

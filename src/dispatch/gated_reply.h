@@ -22,6 +22,7 @@ void AnswerMultiPartition(Client* client, const ExecResult& result, std::string 
 void AnswerMultiPartitionAt(Client* client, uint64_t slot, const ExecResult& result,
                             std::string bytes);
 // Calls `then` when the reply may leave, or never will. The client's next request waits until then.
+// `then` gets null if the client is gone.
 void WhenFinal(Client* client, const ExecResult& result, AfterGates then);
 
 }  // namespace holdfast::engine

@@ -29,8 +29,8 @@ Partition* EnterPartition(const Client& client, Way way, uint32_t id,
 // Runs one command in one of these ways, and replies. False: the way has failed, and nothing was
 // done.
 [[nodiscard]] bool RunAtOnce(Client* client, Way way, uint32_t id, const Request& request);
-// If the request has published something (ExecContext::WhenCommitted), the client's next request
-// waits until that is out, so that what it publishes itself comes later.
+// If the request has published something (ExecContext::PublishWhenCommitted), the client's next
+// request waits until that is out, so that what it publishes itself comes later.
 void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result);
 
 // Way::kTogether, for consecutive requests that DispatchSimple has let through. They run as those

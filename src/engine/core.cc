@@ -110,6 +110,7 @@ bool Core::TurnEnd() {
   if (log_->Start(MayWaitForDisk())) loop_.RequestErrand();
   forwarding_->TurnEnd();
   tracking_.TurnEnd();
+  pubsub_.TurnEnd();
   if (!waiting_for_room_.empty() && router().TakeRoom()) {
     // The first ones may take all the room again, so each is first in its turn.
     std::rotate(waiting_for_room_.begin(), waiting_for_room_.begin() + 1, waiting_for_room_.end());
@@ -263,6 +264,7 @@ void Core::Tick() {
   const int64_t forwarding_wish = forwarding_->Tick();
   if (forwarding_wish != 0) next = std::min(next, std::max(forwarding_wish, now_ms + 1));
   tracking_.Tick();
+  pubsub_.Tick(now_ms);
   access().Tick();
   changed_keys().Tick(now_ms);
   change_polls_.Tick(now_ms);
@@ -441,6 +443,7 @@ uint64_t Core::CountUnanswered() const {
 }
 
 void Core::CheckDrained() {
+  if (pubsub_.owes_messages()) return;
   if (transport_ != nullptr) {
     const bool has_left = forwarding_->farewells().TakeLeave(transport_->LinkIds());
     transport_->Flush();

@@ -69,12 +69,18 @@ class CoreRouteHost final : public RouteHost {
     Client* const client = core_.FindClient(routed.reply.client);
     if (client == nullptr || client->tracking == nullptr) return;
     for (const PeerCommand& one : routed.request.commands) {
-      if (routed.request.asks_reads) {
+      if (routed.request.asks_reads && routed.request.type == PeerRequestType::kCommand) {
         core_.tracking().RememberScript(routed.reply, *one.command, one.args.args());
       } else {
         core_.tracking().Remember(client, *one.command, one.args.args());
       }
     }
+  }
+
+  void TrackScriptReads(uint64_t client, const ScriptReads* reads, int64_t left_ns) override {
+    // A leader of 0.5.0 never tells them.
+    if (reads == nullptr && !core_.AllRead(kProtocolWithOneOrder)) return;
+    core_.tracking().TakeScriptReads(client, reads, left_ns);
   }
 
   std::string_view AttachScripts(PeerRequest* request) override {

@@ -209,7 +209,7 @@ void CoreState::Retire(uint32_t id, std::unique_ptr<data::Database> database) {
 }
 
 bool CoreState::Overloaded(bool has_held) const {
-  if (log_->saturated() || StoreIsBehind() || evictor_.on_credit()) return true;
+  if (log_->saturated() || persister_->saturated() || evictor_.on_credit()) return true;
   const size_t held_bytes = engine_->held_bytes(number_).load(std::memory_order_relaxed);
   if (has_held && held_bytes > kMaxHeldBytes) return true;
   for (const auto& outbox : outboxes_) {
@@ -234,7 +234,11 @@ uint64_t CoreState::DiskRoom() const {
   return free_bytes - std::min(free_bytes, config_.disk_reserve_bytes + engine_->DiskClaims());
 }
 
-bool CoreState::StoreIsBehind() const { return persister_->saturated(); }
+bool CoreState::StoreIsBehind() const { return holds_writes_ || persister_->saturated(); }
+
+void CoreState::HoldWrites(bool holds) {
+  if (std::exchange(holds_writes_, holds) && !holds) persister_->TellCaughtUp();
+}
 
 bool CoreState::MayEvict() const { return !engine_->counters().maxmemory_in_log; }
 

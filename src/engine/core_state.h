@@ -108,6 +108,9 @@ class CoreState : public PartitionHost {
   // Without `has_held`, the requests that wait in partitions don't count. It is for a client that
   // has none there, which would otherwise wait for whatever the others wait for.
   bool Overloaded(bool has_held = true) const;
+  // Has writes wait, since what they publish piles up, or lets them go on. The core's own thread.
+  void HoldWrites(bool holds);
+  bool holds_writes() const { return holds_writes_; }
   void set_active_expire(bool on) { active_expire_ = on; }
   // Sets the protocol version that all members of the cluster read (base/protocol.h).
   void SetCommonVersion(uint16_t version) { common_version_ = version; }
@@ -206,6 +209,8 @@ class CoreState : public PartitionHost {
   void RunOwnCommand(uint32_t db, std::vector<std::string> args) final;
   void WakeClient(uint64_t client) final;
   void NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) final;
+  void NoteScriptReads(uint64_t reader, std::shared_ptr<const ScriptReads> reads) final;
+  void Publish(transport::Envelope envelope, int64_t age_ms) final;
   void PublishKeyEvent(const KeyEvent& event) final;
   void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final) final;
   void GatesLost(Partition* partition) final;
@@ -281,6 +286,7 @@ class CoreState : public PartitionHost {
   Evictor evictor_{this};
   bool active_expire_ = true;
   uint16_t common_version_ = kProtocolMin;
+  bool holds_writes_ = false;
   int64_t wall_ms_ = 0;
   uint64_t wall_turn_ = UINT64_MAX;
   uint32_t wall_uses_ = 0;

@@ -62,6 +62,24 @@ void CoreState::NoteRead(uint64_t reader, const Request& request, const ChangePo
   }
 }
 
+void CoreState::NoteScriptReads(uint64_t reader, std::shared_ptr<const ScriptReads> reads) {
+  const bool may_lack_log = !reads->keys.empty() && engine_->DatabasesInMemory() != 0;
+  if (reads->is_complete && !may_lack_log) return;
+  // Behind the reply, which is still being written. A copy, since further scripts add to it.
+  Core* const home = at_work_;
+  home->Post(home->number(), [home, reader, copy = *reads] {
+    home->tracking().TakeScriptReads(reader, &copy, /*left_ns=*/0);
+  });
+}
+
+void CoreState::Publish(transport::Envelope envelope, int64_t age_ms) {
+  // Before the cores run there is no subscriber.
+  if (outboxes_.empty()) return;
+  AtOwner([envelope = std::move(envelope), age_ms](Core& core) mutable {
+    core.pubsub().PublishOfPartition(std::move(envelope), age_ms);
+  });
+}
+
 void CoreState::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final) {
   AtOwner([joint, is_final](Core& core) { core.pubsub().JoinKeyEvents(joint, is_final); });
 }

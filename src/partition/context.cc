@@ -577,7 +577,13 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
     failure_ = outcome.failure;
     home_->runs().EndScript(outcome.failure);
   }
-  read_inside_ |= inner.has(kReadonly);
+  if (!inner.has(kReadonly)) return;
+  read_inside_ = true;
+  if (reads_ == nullptr) return;
+  if (inner.names_prefix()) return reads_->GiveUp();
+  std::vector<int> positions;
+  if (!FindKeys(inner, inner_args, &positions)) return;
+  for (const int i : positions) reads_->Add(inner_args[static_cast<size_t>(i)]);
 }
 
 std::string_view ExecContext::WhyRefused(uint32_t flags) { return partition_->WhyRefused(flags); }

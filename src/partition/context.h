@@ -25,7 +25,9 @@
 #include "request/command.h"
 #include "request/errors.h"
 #include "request/key_events.h"
+#include "request/script_reads.h"
 #include "resp/writer.h"
+#include "transport/publication.h"
 
 namespace holdfast::engine {
 
@@ -326,9 +328,12 @@ class ExecContext {
   const Request* script() const;
   // This command answers with the error of an inner one, which was counted already.
   void ErrorIsCounted() { error_counted_ = true; }
-  // `task` runs when everything that the request has seen and done is committed, at the end of the
-  // turn at the earliest. Tasks run in the order of the calls, and never if the effects are lost.
-  void WhenCommitted(absl::AnyInvocable<void()> task) { committed_.push_back(std::move(task)); }
+  // Publishes when everything that the request has seen and done is committed, at the end of the
+  // turn at the earliest. Messages leave in the order of the calls, and never if the effects are
+  // lost.
+  void PublishWhenCommitted(const transport::Publication& publication) {
+    committed_.push_back(transport::Envelope::Of(publication));
+  }
   // Why a command with these flags can't be taken now; empty when it can. May evict keys.
   std::string_view WhyRefused(uint32_t flags);
 
@@ -473,7 +478,8 @@ class ExecContext {
   // With a failure: the reply instead, if the command has changed nothing. Then what came before it
   // stays.
   std::string refusal_;
-  std::vector<absl::AnyInvocable<void()>> committed_;
+  std::vector<transport::Envelope> committed_;
+  ScriptReads* reads_ = nullptr;  // of a script: where the keys that it reads are gathered
   // That a lookup has ended, with their partitions; their keys go behind the handler.
   std::vector<std::pair<Partition*, data::SessionId>> ended_sessions_;
   std::vector<std::string> blocked_keys_;

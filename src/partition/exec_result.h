@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +14,7 @@
 namespace holdfast::engine {
 
 class Partition;
+struct ScriptReads;
 
 struct PartitionGate {
   Partition* partition = nullptr;
@@ -41,9 +43,11 @@ struct ExecResult {
   bool read_nothing = false;  // a script that is over has run no command that reads
   bool leaves_value = false;  // see Partition::Execute
   Repeat repeat = Repeat::kNo;  // with a refusal
-  bool announces = false;       // there are tasks of ExecContext::WhenCommitted
+  bool announces = false;       // it publishes (ExecContext::PublishWhenCommitted)
+  // Of its scripts, if their client caches the replies. Null: it doesn't, or they aren't known.
+  std::shared_ptr<const ScriptReads> reads;
 
-  // The gate of those tasks. What a read announces needs no proof that this node still leads,
+  // The gate of its messages. What a read announces needs no proof that this node still leads,
   // unless the read may run again.
   Gate AnnounceGate() const { return gate.point.is_set() ? gate : Gate{gate.index}; }
   // Whether the request may yet be undone, and run again (partition/reply/former_term.h).

@@ -1,19 +1,20 @@
 // What a request, or several that run as one, have seen and done so far in a partition.
 #pragma once
 
-#include <absl/functional/any_invocable.h>
-
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string_view>
 #include <vector>
 
 #include "data/table.h"
 #include "partition/open_batch.h"
+#include "transport/publication.h"
 
 namespace holdfast::engine {
 
 class LocalTxn;
+struct ScriptReads;
 
 // What a simple request (dispatch/dispatcher.h) brings to Partition::Execute, and leaves for the
 // next.
@@ -43,14 +44,16 @@ struct Outcome {
   bool leaves_value = false;
   bool saw_keys = false;   // a handler has looked a key up
   bool cut_short = false;  // a script was ended from outside
-  // Only of a named attempt: one of its commands has run in a database in memory, or may write.
+  // One of its commands has run in a database in memory, or may write. The second is known only of
+  // a named attempt.
   bool saw_memory = false;
   bool may_write = false;
   // Not empty: the request ends with this error, and what it has changed is taken back.
   std::string_view failure;
-  SharedWork* shared = nullptr;                       // until its one command runs
-  LocalTxn* local_txn = nullptr;                      // the request has more partitions than one
-  std::vector<absl::AnyInvocable<void()>> committed;  // ExecContext::WhenCommitted
+  SharedWork* shared = nullptr;                // until its one command runs
+  LocalTxn* local_txn = nullptr;               // the request has more partitions than one
+  std::vector<transport::Envelope> committed;  // ExecContext::PublishWhenCommitted
+  std::shared_ptr<ScriptReads> reads;          // see ExecResult
 };
 
 // Where the effects and events of a request begin among those that the partition has gathered.

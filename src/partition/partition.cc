@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/protocol.h"
 #include "config/audit.h"
 #include "data/objects/stream_object.h"
 #include "partition/memory/key_use.h"
@@ -34,6 +35,21 @@ void AddFactsForNote(const Request& request, const data::Keyspace& keyspace, boo
                      Outcome* outcome) {
   outcome->saw_memory |= saw_memory || keyspace.map().IsInMemory(request.db);
   outcome->may_write |= request.command->may_write();
+}
+
+// Where a script's reads are gathered; null: nobody needs them.
+ScriptReads* ReadsToGather(const Caller& caller, const PartitionHost& host, Outcome* outcome) {
+  const bool is_asked = caller.asks_reads && host.AllRead(kProtocolWithOneOrder);
+  if (caller.reader == 0 && !is_asked) return nullptr;
+  if (outcome->reads == nullptr) outcome->reads = std::make_shared<ScriptReads>();
+  return outcome->reads.get();
+}
+
+// The client's node tracks those by itself.
+void EraseDeclaredKeys(const Request& request, ScriptReads* reads) {
+  std::vector<int> positions;
+  if (reads->keys.empty() || !FindKeys(*request.command, request.args, &positions)) return;
+  for (const int i : positions) reads->keys.erase(request.args[static_cast<size_t>(i)]);
 }
 
 // See Outcome::client. Commands on a numbered partition may act outside its log.
@@ -183,8 +199,12 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (shared != nullptr) context.first_key_ = shared->key;
   context.runs_again_ = std::exchange(outcome->runs_again, false);
   context.local_txn_ = outcome->local_txn;
+  const bool is_script = (request.command->acl & kAclScripting) != 0;
+  if (is_script) context.reads_ = ReadsToGather(caller, *host_, outcome);
   context.RunHandler();
-  if (caller.attempt.is_set()) AddFactsForNote(request, *keyspace_, context.saw_memory_, outcome);
+  if (caller.attempt.is_set() || keyspace_->map().in_memory != 0) {
+    AddFactsForNote(request, *keyspace_, context.saw_memory_, outcome);
+  }
   outcome->client = ClientToMark(request, caller);
   if (context.postponed_) {
     CHECK(!context.emitted() && out->size() == begin);
@@ -207,7 +227,11 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   LocalTxn* const txn = outcome->local_txn;  // a script may have begun one just now
   if (txn != nullptr) txn->NoteSeen(context.partition_, context.gate_index());
   // A script that reads at all may have read whatever it has declared.
-  outcome->read_nothing = (request.command->acl & kAclScripting) != 0 && !context.read_inside_;
+  outcome->read_nothing = is_script && !context.read_inside_;
+  if (context.reads_ != nullptr) {
+    EraseDeclaredKeys(request, context.reads_);
+    if (caller.reader != 0) host_->NoteScriptReads(caller.reader, outcome->reads);
+  }
   if (caller.reader != 0 && !outcome->read_nothing) {
     // A position in this log says nothing about keys of other partitions.
     const ChangePosition here{leadership_.period(), open_index_, batch_.effects()};
@@ -225,7 +249,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   outcome->needs_round |= context.needs_round_;
   outcome->too_long |= context.too_long();
   outcome->tells_no_state = context.tells_no_state_;
-  for (auto& task : context.committed_) outcome->committed.push_back(std::move(task));
+  for (auto& message : context.committed_) outcome->committed.push_back(std::move(message));
   if (context.blocked()) {
     CHECK(out->size() == begin);
     outcome->blocked = true;
@@ -291,6 +315,8 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
   result.blocked = outcome.blocked;
   result.too_long = outcome.too_long;
   result.read_nothing = outcome.read_nothing;
+  result.reads = std::move(outcome.reads);
+  result.announces = !outcome.committed.empty();
   result.leaves_value = outcome.leaves_value;
   result.gate.index = outcome.index > commit_index_ ? outcome.index : 0;
   const bool has_entry = !EndUnlogged(outcome) && outcome.wrote;
@@ -303,6 +329,7 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
     result.gate.round = reads_.open_round();
     reads_.UseRound();
   }
+  if (result.announces && has_entry) LogMessages(&outcome);
   if (former_term_.is_possible() && outcome.client != 0) {
     MarkPoint(outcome.client, &result.gate);
     // A long reply is written before it waits, and by then the log may have told. And effects that
@@ -313,15 +340,17 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
   if (batch_.full()) ProposeBatch();
   // Before another request runs: what has come to a key is for those that wait for it.
   waits_.ServeReadyKeys();
-  if (!outcome.committed.empty()) {
-    result.announces = true;
-    auto tasks = std::make_unique<CommittedTasks>(std::move(outcome.committed));
-    if (!IsOpen(result.AnnounceGate())) {
-      WaitAt(result.AnnounceGate(), std::move(tasks));
-    } else {
-      // Not in the middle of the reply, but before any reply leaves.
-      Announce(std::move(tasks));
-    }
+  if (outcome.committed.empty()) return result;
+  if (workspace_ != nullptr) {
+    workspace_->Keep(std::move(outcome.committed));
+    return result;
+  }
+  auto messages = std::make_unique<CommittedMessages>(host_, std::move(outcome.committed));
+  if (!IsOpen(result.AnnounceGate())) {
+    WaitAt(result.AnnounceGate(), std::move(messages));
+  } else {
+    // Not in the middle of the reply, but before any reply leaves.
+    Announce(std::move(messages));
   }
   return result;
 }

@@ -21,7 +21,7 @@
 //     Handover      keys in memory at a transfer   IndexUpkeep      search indexes
 //     ArrivedKeys   the same, at the next leader
 //     Notes         replies in the log             DeferredReplies  long searches
-//     FormerTerm    replies after stepping down
+//     FormerTerm    replies after stepping down    LoggedMessages   messages after a failover
 //
 // One thread at a time: that of the owning core, or the holder of its core lock
 // (engine/core_lock.h). A simulation drives it without one.
@@ -67,6 +67,7 @@
 #include "partition/reply/former_term.h"
 #include "partition/reply/gate.h"
 #include "partition/reply/key_event_queue.h"
+#include "partition/reply/logged_messages.h"
 #include "partition/reply/notes.h"
 #include "partition/reply/read_rounds.h"
 #include "partition/reply/receipts.h"
@@ -516,6 +517,11 @@ class Partition : public replica::StateMachine {
   void PublishKeyEvents();
   void ForgetKeyEvents(bool only_open);
 
+  // ---- partition/reply/logged_messages.cc
+  // Takes the messages of a request whose effects end the open batch, unless no other leader could
+  // need them. They are logged, and published when that entry is final.
+  void LogMessages(Outcome* outcome);
+
   // ---- partition/reply/notes.cc
   // A named attempt is over, and Finish comes next: logs or keeps its replies.
   void NoteReplies(const NamedAttempt& attempt, std::span<const std::string> replies,
@@ -588,6 +594,7 @@ class Partition : public replica::StateMachine {
   Receipts receipts_{this, host_};
   Notes notes_{this, host_, &batch_};
   FormerTerm former_term_{this, host_, &touched_};
+  LoggedMessages messages_{this, host_, &batch_};
   Histories histories_{this, host_};
   Latches latches_{this, host_, &expirer_, &load_};
   Participant participant_{this, host_};

@@ -60,6 +60,8 @@ int64_t Partition::Tick() {
   more |= keyspace_->Divide(keyspace_->has_indexes() ? indexes_.MostDivided() : kDividedPerTick);
   more |= indexes_.Tick();
   notes_.Tick(now_ms);
+  messages_.Tick(now_ms);
+  messages_.NoteEventsTold(told_index_);  // they may just have been turned on
   former_term_.Tick(now_ms);
   if (!ready()) return more ? now_ms + 1 : 0;
   // While a request is suspended, everything has to stay as it left it.
@@ -204,10 +206,17 @@ void Partition::TakeCommitted() {
     if (former_term_.is_open()) former_term_.Hear(entry, payload);
     if (payload == nullptr) continue;
     if (index > memory_index_) {
+      const uint64_t revision = keyspace_->max_revision();
       const Status status = keyspace_->ApplyPayload(
           *payload, [this](const data::Author& author) { waits_.NoteAuthor(author); }, &payload,
-          [this, index, &payload](const data::Note& note) { notes_.Hear(note, index, payload); });
+          [this, index, &payload](const data::Note& note) {
+            if (note.kind == data::NoteKind::kMessages) return messages_.Hear(note);
+            notes_.Hear(note, index, payload);
+          });
       if (!status.ok()) Fatal("a committed entry can't be applied: " + status.message());
+      if (keyspace_->max_revision() != revision) {
+        messages_.HearChange(entry.term, index, keyspace_->max_revision());
+      }
     }
     if (index > heard_index_) TellFirst(index, payload);
     const Committed committed{

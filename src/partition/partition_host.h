@@ -29,6 +29,7 @@
 #include "request/key_events.h"
 #include "request/peer_request.h"
 #include "request/txn_message.h"
+#include "transport/publication.h"
 
 namespace holdfast::engine {
 
@@ -85,7 +86,8 @@ class PartitionHost {
   virtual bool DiskIsFull() const = 0;
   // So is the part of that reserve which the results of jobs may take (request/room_claim.h).
   virtual bool LacksSpareDisk() const { return DiskIsFull(); }
-  // More waits to be written to the stores than should: writes wait as well.
+  // More waits to be written to the stores than should, or more of what writes publish waits for
+  // other nodes: writes wait as well.
   virtual bool StoreIsBehind() const { return false; }
   // `asking` has nothing left to evict, and memory is above maxmemory: evicts at most `max_keys`
   // keys from the core's other partitions, and has other cores evict theirs. False when there is
@@ -122,6 +124,8 @@ class PartitionHost {
   virtual void AskPresence(const Caller&, absl::AnyInvocable<void(Presence)> /*done*/) {}
   // Of the replies that are written in slices on this core.
   SliceLengths slice_lengths;
+  // Hands it to the subscribers of all nodes. `age_ms`: since it was published first.
+  virtual void Publish(transport::Envelope, int64_t /*age_ms*/) {}
   // An event of a key is committed: publishes it to subscribers.
   virtual void PublishKeyEvent(const KeyEvent&) {}
   // Reports that this partition has published all events before these joint ones or, unless
@@ -131,6 +135,8 @@ class PartitionHost {
   // The client `reader` of this core has read the request's keys, and seen all changes up to
   // `seen`.
   virtual void NoteRead(uint64_t /*reader*/, const Request&, const ChangePosition& /*seen*/) {}
+  // A script of that client has ended, which has reported each of its reads in that way.
+  virtual void NoteScriptReads(uint64_t /*reader*/, std::shared_ptr<const ScriptReads>) {}
   // Replies of this core's client may leave.
   virtual void WakeClient(uint64_t client) = 0;
   // The partition lost its leadership. Replies of this core's clients that wait for it go to its

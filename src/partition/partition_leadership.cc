@@ -83,6 +83,7 @@ bool Partition::LeadIfReady() {
   // A round tells the others at once that earlier terms are over, which their lost writes wait for.
   const bool has_others = replica_->group().membership().voters.size() > 1;
   if (has_others && host_->UsesNotes()) reads_.UseRound();
+  messages_.Repeat();
   if (is_sealed()) return true;
   sessions_.FindSessionsElsewhere();
   // A session and its keys may be in two entries, when a long command has found it over.

@@ -72,6 +72,7 @@ PeerReply OutcomeOf(const ExecResult& result, std::vector<std::string> replies) 
   outcome.executed = result.executed;
   outcome.refused = !result.refusal.empty();
   outcome.too_long = result.too_long;
+  outcome.reads = result.reads;
   if (outcome.refused) {
     outcome.error = result.refusal;
   } else if (!result.guard_error.empty()) {

@@ -113,6 +113,7 @@ struct Caller {
   bool error_counted = false;    // the reply's error is in the statistics already
   // The client of this core that is told when a key that it reads changes (tracking.h); 0: none.
   uint64_t reader = 0;
+  bool asks_reads = false;  // see PeerRequest
   // The author of the command's effects: a client that doesn't want to be told of its own changes,
   // or the mark of a blocking request (MarkOf).
   data::Author author;

@@ -7,8 +7,9 @@
 // channel of the elements (S, T, I and V).
 //
 // The partition's leader publishes an event to subscribers of all nodes when the entry that made it
-// is committed, before the request that caused it is answered. Like every message it arrives at
-// most once: a leader that loses its leadership doesn't publish what it still has.
+// is committed, before the request that caused it is answered. A leader that loses its
+// leadership doesn't publish what it still has, and the subscribers are closed then
+// (partition/reply/logged_messages.h).
 //
 // What a transaction does in several partitions is told in one go, so that RENAME tells of the old
 // name first. Each of them waits for that in its queue (engine/notify/pubsub.h).

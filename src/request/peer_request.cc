@@ -11,6 +11,7 @@
 #include "base/fields.h"
 #include "data/store/record.h"
 #include "request/errors.h"
+#include "request/script_reads.h"
 #include "request/txn_message.h"
 
 namespace holdfast::engine {
@@ -45,6 +46,7 @@ constexpr uint8_t kRefused = 2;
 constexpr uint8_t kReadNothing = 4;
 constexpr uint8_t kAsksAck = 8;
 constexpr uint8_t kIdle = 16;
+constexpr uint8_t kHasReads = 32;
 
 Status Bad(std::string_view what) {
   return Status::Corruption("forwarded " + std::string(what) + ": malformed");
@@ -263,6 +265,19 @@ bool RunsCommands(const PeerRequest& request) {
          request.type == PeerRequestType::kTransaction || request.IsMultiPartition();
 }
 
+// Null: they are malformed.
+std::shared_ptr<ScriptReads> ReadScriptReads(ByteReader* reader) {
+  auto reads = std::make_shared<ScriptReads>();
+  size_t count;
+  if (!ReadCount(reader, 1, &count)) return nullptr;
+  for (std::string_view key; count > 0; --count) {
+    if (!reader->ReadLengthPrefixed(&key)) return nullptr;
+    if (!reads->keys.empty() && key <= *reads->keys.rbegin()) return nullptr;
+    reads->Add(key);
+  }
+  return reads->is_complete ? reads : nullptr;
+}
+
 bool HasItsParts(const PeerRequest& request) {
   if (request.in_doubt && (!request.IsCommand() || !IsMark(request.author))) return false;
   if (request.once.has_value() ? !RunsCommands(request) : request.once_limit.has_value())
@@ -319,6 +334,7 @@ Caller PeerRequest::MakeCaller() const {
   Caller caller;
   caller.protocol = protocol;
   caller.no_touch = no_touch;
+  caller.asks_reads = asks_reads;
   caller.no_evict = no_evict;
   caller.library = library;
   caller.unconfirmed = is_confirmed;
@@ -508,12 +524,13 @@ Status DecodeSeries(std::string_view bytes, std::vector<PeerRequest>* requests) 
   size_t bytes = 64 + reply.error.size() + 10 * reply.revisions.size();
   for (const std::string& one : reply.replies) bytes += one.size() + 10;
   out.reserve(bytes);
+  const bool has_reads = reply.reads != nullptr && reply.reads->is_complete;
   char head[3 + 2 * kMostVarintBytes];
   head[0] = static_cast<char>(kVersion);
   char* at = PutVarint(head + 1, reply.id);
   *at++ = static_cast<char>(reply.outcome);
   *at++ = static_cast<char>((reply.executed ? kExecuted : 0) | (reply.refused ? kRefused : 0) |
-                            (reply.read_nothing ? kReadNothing : 0) |
+                            (reply.read_nothing ? kReadNothing : 0) | (has_reads ? kHasReads : 0) |
                             (reply.asks_ack ? kAsksAck : 0) | (reply.is_idle ? kIdle : 0));
   AppendUpTo(&out, head, PutVarint(at, reply.error.size()));
   if (!reply.error.empty()) out.append(reply.error);
@@ -521,6 +538,9 @@ Status DecodeSeries(std::string_view bytes, std::vector<PeerRequest>* requests) 
   for (const std::string& one : reply.replies) AppendLengthPrefixed(&out, one);
   AppendVarint(&out, reply.revisions.size());
   for (const uint64_t revision : reply.revisions) AppendVarint(&out, revision);
+  if (!has_reads) return out;
+  AppendVarint(&out, reply.reads->keys.size());
+  for (const std::string& key : reply.reads->keys) AppendLengthPrefixed(&out, key);
   return out;
 }
 
@@ -533,7 +553,7 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   size_t count;
   if (!reader.ReadVarint(&reply->id) || !reader.ReadByte(&outcome) || outcome < 1 || outcome > 3 ||
       !reader.ReadByte(&flags) ||
-      (flags & ~(kExecuted | kRefused | kReadNothing | kAsksAck | kIdle)) != 0 ||
+      (flags & ~(kExecuted | kRefused | kReadNothing | kAsksAck | kIdle | kHasReads)) != 0 ||
       !reader.ReadLengthPrefixed(&view) || !ReadCount(&reader, 1, &count)) {
     return Bad("reply");
   }
@@ -554,6 +574,11 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   reply->revisions.resize(count);
   for (uint64_t& revision : reply->revisions) {
     if (!reader.ReadVarint(&revision)) return Bad("reply");
+  }
+  reply->reads = nullptr;
+  if ((flags & kHasReads) != 0) {
+    reply->reads = ReadScriptReads(&reader);
+    if (reply->reads == nullptr) return Bad("reply");
   }
   return reader.empty() ? Status::Ok() : Bad("reply");
 }

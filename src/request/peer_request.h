@@ -10,7 +10,7 @@
 //            + 64: a limit for ONCE follows, + 32: the user could do everything, + 16: a term
 //            follows),
 //            u8 flags (1: NO-TOUCH, 2: RESP3, 4: a revision of the function libraries follows,
-//            8: an author follows, 16: a user follows, 32: tell whether the script reads,
+//            8: an author follows, 16: a user follows, 32: tell what scripts read,
 //            64: a leader that vanished may have served it, 128: a name for ONCE follows),
 //            [varint the term, not 0], [varint that revision, not 0],
 //            [varint the author's node, not 0, varint client, not 0],
@@ -23,9 +23,9 @@
 //   series:  u8 2, then requests as byte strings. It is an item kRequest, too: requests of one
 //            connection, each of which gets a reply (engine/route/delegations.h)
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
-//            4: the script has read nothing, when that was asked, 8: to be acknowledged, 16: idle),
-//            error,
-//            varint count, replies, varint count, varint revisions
+//            4: the script has read nothing, when that was asked, 8: to be acknowledged, 16: idle,
+//            32: undeclared keys follow, which 0.5.0 doesn't know), error,
+//            varint count, replies, varint count, varint revisions, [varint count, keys in order]
 //   cancel:  u8 version (1), varint id, varint partition, u8 mode
 //   notice:  u8 version (1), u8 type, varint id, varint losses; or instead of these two the
 //            fields of a Recall or a NotesAnswer (base/fields.h)
@@ -50,6 +50,7 @@
 
 namespace holdfast::engine {
 
+struct ScriptReads;
 struct Sender;
 struct TxnMessage;
 
@@ -94,7 +95,7 @@ struct PeerRequest {
   std::shared_ptr<const Sender> sender;  // not sent: set by the receiver; null: this node
   PeerRequestType type = PeerRequestType::kCommand;
   bool no_touch = false;
-  bool asks_reads = false;  // kCommand: the reply tells whether the script reads
+  bool asks_reads = false;  // the reply tells what its scripts have read
   // kCommand: a leader that vanished had the request, and may have served it. `author` is its mark
   // then (MarkOf).
   bool in_doubt = false;
@@ -173,6 +174,8 @@ struct PeerReply {
   bool executed = true;
   bool refused = false;       // kTransaction: `error` says why EXEC was aborted before it began
   bool read_nothing = false;  // for PeerRequest::asks_reads; false: it may have read
+  // The same: the keys that they haven't declared. Null: these aren't known.
+  std::shared_ptr<const ScriptReads> reads;
   // The sender of the request answers with a notice kReceived.
   bool asks_ack = false;
   bool is_idle = false;  // the request is a named attempt, has changed nothing, and has no note

@@ -29,7 +29,7 @@ enum class ItemKind : uint8_t {
   kSnapshotAck = 6,  // it arrived
   kJoin = 7,         // a node asks to join the cluster
   kJoinReply = 8,
-  kPublish = 9,         // a message for subscribers (publication.h)
+  kPublish = 9,         // for subscribers, and its confirmation (publication.h)
   kSettings = 10,       // how far a node has followed settings
   kEmpty = 11,          // between nodes that belong to no cluster yet (cluster/members/bootstrap.h)
   kNodeHeartbeat = 12,  // node heartbeats (liveness.h)

@@ -366,6 +366,14 @@ size_t Transport::Broadcast(ItemKind kind, size_t max_pending_bytes, std::string
   return missed;
 }
 
+void Transport::ForEachPeer(absl::FunctionRef<void(raft::NodeId, PeerLink*)> visit) {
+  for (const auto& dial : dials_) {
+    if (dial->removed || dial->peer.id == raft::kNoNode) continue;
+    const bool is_up = Need(dial->peer.id) != nullptr && dial->link != nullptr && dial->link->up();
+    visit(dial->peer.id, is_up ? dial->link.get() : nullptr);
+  }
+}
+
 bool Transport::SendMessage(uint32_t partition, const raft::Message& message) {
   if (PeerLink* const link = Need(message.to)) return link->SendMessage(partition, message);
   Untried* const untried =

@@ -132,6 +132,8 @@ class Transport {
   // the other: what it sends this way to one peer arrives in order even when links break.
   size_t Broadcast(ItemKind kind, size_t max_pending_bytes, std::string_view head,
                    std::string_view body);
+  // Shows every peer with the link that Broadcast would use; null while there is none.
+  void ForEachPeer(absl::FunctionRef<void(raft::NodeId node, PeerLink* link)> visit);
   // Sends to `message.to`.
   bool SendMessage(uint32_t partition, const raft::Message& message);
   // Writes what was sent in this turn. Call it once, at the turn's end.

@@ -31,9 +31,12 @@ void FuzzMessage(std::string_view bytes) {
 }
 
 void FuzzPublication(std::string_view bytes) {
-  Publication publication;
-  if (!DecodePublication(bytes, &publication).ok()) return;
-  CHECK(EncodePublicationHead(publication).append(publication.message) == bytes);
+  NumberedEnvelope item;
+  if (!DecodeEnvelope(bytes, &item).ok()) return;
+  const std::string head = item.number == 0
+                               ? EncodePublicationHead(item.envelope.publication())
+                               : EncodeEnvelopeHead(item.number, item.age_ms, item.envelope);
+  CHECK(head + item.envelope.message == bytes);
 }
 
 void FuzzFrame(std::string_view frame) {

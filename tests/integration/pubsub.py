@@ -586,10 +586,6 @@ def order_holds_between_nodes():
     for listener in listeners:
         subscribed(listener, "c")
     publishers = [each.client() for each in nodes]
-    # What is published before a link is up is dropped.
-    for publisher in publishers:
-        for listener in listeners:
-            wait_for("it is heard", lambda p=publisher, l=listener: p("PUBLISH", "c", "probe") and not quiet(l))
     for publisher in publishers:
         publisher.send_raw(b"".join(encode("PUBLISH", "c", f"{publishers.index(publisher)} {i}") for i in range(count)))
     for publisher in publishers:
@@ -597,9 +593,7 @@ def order_holds_between_nodes():
     for listener in listeners:
         nexts = [0] * len(publishers)
         for _ in range(count * len(publishers)):
-            while (text := listener.read()[2]) == b"probe":
-                pass
-            who, i = map(int, text.split())
+            who, i = map(int, listener.read()[2].split())
             equal(i, nexts[who])
             nexts[who] += 1
 
@@ -689,7 +683,7 @@ def a_cluster_wants_shard_channels_of_one_slot():
 
 
 @test
-def a_node_that_is_gone_costs_its_messages_only():
+def a_node_that_returns_gets_the_new_messages_only():
     nodes = cluster(cores=CORES, partitions=CORES)
     leader = leader_of(nodes)
     first, second = others(nodes, leader)
@@ -699,26 +693,13 @@ def a_node_that_is_gone_costs_its_messages_only():
     heard(listener, message("c", "1"))
     leader.kill()
 
-    def dropped() -> bool:
-        # What is sent before the publisher's node sees the link end counts as sent.
-        equal(publisher("PUBLISH", "c", "2"), 0)
-        heard(listener, message("c", "2"))
-        return int(publisher.info()["publications_dropped"]) >= 1
-
-    wait_for("a message is dropped", dropped)
+    equal(publisher("PUBLISH", "c", "2"), 0)
+    heard(listener, message("c", "2"))
     leader.start()
     with leader.client() as c:
         subscribed(c, "c")
-        # At most once: what is published before the link is back doesn't come.
-        wait_for("a message arrives", lambda: publisher("PUBLISH", "c", "again") == 0 and not quiet(c))
-
-
-def quiet(client: Client) -> bool:
-    try:
-        client.read(0.05)
-    except TimeoutError:
-        return True
-    return False
+        equal(publisher("PUBLISH", "c", "3"), 0)
+        heard(c, message("c", "3"))
 
 
 @test

@@ -13,7 +13,7 @@ import threading
 import time
 
 from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, test, wait_for
-from nodes import cluster, hand_over, lead_all, leader_of, others, raft
+from nodes import cluster, hand_over, lead_all, leader_of, others, raft, spread_leaders
 from resp import Client, Closed, Push, encode
 from slots import key_of
 
@@ -360,6 +360,55 @@ def reads_in_transactions_and_scripts_count():
     # Those behind it have not.
     reader.pipeline([("MULTI",), ("GET", "b"), ("SET", "b", 3), ("EXEC",)])
     equal(told(reader), [["b"]])
+
+
+@test
+def keys_that_a_script_has_not_declared_count_wherever_it_runs():
+    script = "return redis.call('GET', ARGV[1])"
+    first, second = key_of(0, 2), key_of(1, 2)
+    nodes = cluster(cores=2, partitions=2, rebalance="no")
+    wait_for("all know the cluster's version", lambda: all(int(each.client().info("raft")["cluster_version"]) >= 8 for each in nodes))
+
+    def check(server: Server) -> None:
+        reader, writer = server.client(resp=3), server.client()
+        reader("CLIENT", "TRACKING", "ON")
+        for declared in ([first], [second], [first, second]):
+            for key in (f"{{{first}}}other", f"{{{second}}}other"):
+                call = ("EVAL_RO", script, len(declared), *declared, key)
+                for requests in ([call], [("MULTI",), call, ("EXEC",)]):
+                    # The first run may start anew elsewhere, and then tell too much.
+                    for is_first in (True, False):
+                        writer("SET", key, "old")
+                        told(reader)
+                        reader.pipeline(requests)
+                        early = told(reader)
+                        assert is_first or not early, (requests, early)
+                        writer("SET", key, "new")
+                        assert early or told(reader) == [[key]], requests
+
+    check(Server(cores=2, partitions=2))
+    lead_all(nodes[0], 2)
+    for each in nodes:
+        check(each)
+    spread_leaders(nodes)
+    for each in nodes:
+        check(each)
+
+
+@test
+def what_no_table_can_track_is_told_behind_the_reply():
+    _, reader, writer = pair(partitions=1, memory_databases="1")
+    writer("HISTORY", "KEEP", "{h}:", 3_600_000)
+    writer("FT.CREATE", "books", "PREFIX", 1, "book:", "SCHEMA", "title", "TAG")
+    reader("CLIENT", "TRACKING", "ON")
+    for request, names in (
+        (("RANGE", "{h}:"), ["{h}:"]),
+        (("FT.SEARCH", "books", "*"), ["books"]),
+        (("EVAL", "return redis.call('RANGE', '{h}:')", 0), None),
+        (("EVAL", "redis.call('SELECT', 1) return redis.call('EXISTS', 'cached')", 0), ["cached"]),
+    ):
+        assert not isinstance(reader.ask(*request), (Push, ReplyError)), request
+        equal(reader.read(), Push([b"invalidate", names and [name.encode() for name in names]]))
 
 
 @test

@@ -17,6 +17,10 @@ class Subscriptions {
  public:
   using Names = std::set<std::string, std::less<>>;
 
+  explicit Subscriptions(int64_t now_ms) : since_ms_(now_ms) {}
+
+  // Since when the client has listened to anything; monotonic.
+  int64_t since_ms() const { return since_ms_; }
   const Names& names(SubscriptionKind kind) const { return names_[static_cast<size_t>(kind)]; }
   size_t count(SubscriptionKind kind) const { return names(kind).size(); }
   bool empty() const { return names_[0].empty() && names_[1].empty() && names_[2].empty(); }
@@ -44,6 +48,7 @@ class Subscriptions {
 
   std::array<Names, kSubscriptionKinds> names_;
   size_t bytes_ = 0;
+  const int64_t since_ms_;
 };
 
 }  // namespace holdfast::engine

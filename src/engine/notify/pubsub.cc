@@ -14,9 +14,17 @@
 namespace holdfast::engine {
 namespace {
 
-// A node that has this much to read already gets no messages: it is behind, and the entries of
-// partitions go by the same link.
-constexpr size_t kMaxPeerPendingBytes = size_t{8} << 20;
+using transport::Envelope;
+
+// Another node's messages are confirmed at each tick, and when they have so many bytes.
+constexpr size_t kConfirmedBytes = size_t{1} << 20;
+// With so much on its way to other cores, a message of 0.5.0, which waits for no confirmation, is
+// lost.
+constexpr size_t kMostInFlightBytes = size_t{256} << 20;
+// A former leader's last key events may come behind its successor's question for them.
+constexpr uint64_t kEventsMayLagMs = 500;
+// A node without a leader for so long may be cut off, and miss messages for good.
+constexpr int64_t kCutOffMs = 15'000;
 // A client is written to at once each time its queue has grown by this much, so that its buffer
 // shows what it doesn't read and not what one turn brought.
 constexpr size_t kWriteEarlyBytes = size_t{256} << 10;
@@ -25,6 +33,11 @@ constexpr size_t kFlightOverhead = 256;
 
 // A client that is about to be closed hears nothing more.
 bool IsLeaving(const Client& client) { return client.closing || client.close_after_reply; }
+
+// Both times are rounded to milliseconds.
+bool HasListenedAt(const Client& client, int64_t at_ms) {
+  return client.subscriptions->since_ms() - 2 <= at_ms;
+}
 
 // A message in the two protocols, made when the first client needs it.
 class MessageForms {
@@ -74,7 +87,15 @@ class HeldPublication final : public GateWaiter {
         pubsub_->Publish({sharded_, channel_, message_}, [this] { return std::move(done_); });
     if (receivers.has_value()) done_(*receivers);
   }
-  void OnGateLost(bool proposed) override { lost_(proposed); }
+  void OnGateLost(bool proposed) override {
+    // The transaction may yet be committed, and no log has this message.
+    if (proposed) {
+      Envelope lost{.kind = Envelope::Kind::kLoss};
+      lost.loss.Add(sharded_, channel_);
+      pubsub_->PublishOfPartition(std::move(lost), /*age_ms=*/0);
+    }
+    lost_(proposed);
+  }
 
  private:
   PubSub* const pubsub_;
@@ -105,7 +126,9 @@ std::atomic<uint32_t>& PubSub::Interest(SubscriptionKind kind, std::string_view 
 }
 
 bool PubSub::Subscribe(Client* client, SubscriptionKind kind, std::string_view name) {
-  if (client->subscriptions == nullptr) client->subscriptions = std::make_unique<Subscriptions>();
+  if (client->subscriptions == nullptr) {
+    client->subscriptions = std::make_unique<Subscriptions>(core_->clock().MonotonicMs());
+  }
   if (!client->subscriptions->Add(kind, name)) return false;
   Interest(kind, name).fetch_add(1);
   NameTable& table = tables_[static_cast<size_t>(kind)];
@@ -157,13 +180,12 @@ bool PubSub::MayWant(const Publication& publication) const {
 
 // ---- To this core's clients
 
-int64_t PubSub::Deliver(const Publication& publication) {
+int64_t PubSub::Deliver(const Publication& publication, int64_t published_ms) {
   int64_t receivers = 0;
-  const auto deliver = [this, &publication, &receivers](const std::string* pattern,
-                                                        const Clients& clients) {
+  const auto deliver = [&](const std::string* pattern, const Clients& clients) {
     MessageForms forms(publication, pattern);
     for (Client* client : clients) {
-      if (IsLeaving(*client)) continue;
+      if (IsLeaving(*client) || !HasListenedAt(*client, published_ms)) continue;
       Push(client, forms.For(client->protocol));
       ++receivers;
     }
@@ -176,6 +198,25 @@ int64_t PubSub::Deliver(const Publication& publication) {
     if (GlobMatch(pattern, publication.channel)) deliver(&pattern, clients);
   }
   return receivers;
+}
+
+void PubSub::CloseListeners(const transport::Loss& loss, int64_t published_ms) {
+  std::vector<uint64_t> ids;
+  for (const SubscriptionKind kind :
+       {SubscriptionKind::kChannel, SubscriptionKind::kPattern, SubscriptionKind::kShardChannel}) {
+    for (const auto& [name, clients] : Table(kind)) {
+      const bool is_lost = kind == SubscriptionKind::kPattern
+                               ? loss.MayMatch(name)
+                               : loss.HasChannel(kind == SubscriptionKind::kShardChannel, name);
+      if (!is_lost) continue;
+      for (const Client* client : clients) {
+        if (HasListenedAt(*client, published_ms)) ids.push_back(client->id);
+      }
+    }
+  }
+  for (const uint64_t id : ids) {
+    if (Client* const client = core_->FindClient(id)) client->Close("it may have missed messages");
+  }
 }
 
 void PubSub::Tell(std::string_view channel, absl::FunctionRef<std::string(const Client&)> text) {
@@ -253,26 +294,89 @@ PubSub::AfterReply::~AfterReply() {
 
 // ---- To other cores and nodes
 
-// A message on its way to other cores. What it says doesn't change; the rest is touched on the core
-// that sent it only.
+// A message on its way to other cores, or one whose publisher waits for other nodes. What it says
+// doesn't change; the rest is touched on the core that sent it only.
 struct PubSub::Flight {
-  bool sharded = false;
-  std::string channel;
-  std::string message;
-  uint32_t missing = 0;  // cores that have not answered
+  Envelope envelope;
+  uint32_t cores = 0;  // that have not answered
+  bool waits_for_nodes = false;
   int64_t receivers = 0;
-  Done done;
+  Done done;  // may be null
 
-  Publication publication() const { return {sharded, channel, message}; }
-  size_t bytes() const { return channel.size() + message.size() + kFlightOverhead; }
+  size_t bytes() const { return envelope.bytes() + kFlightOverhead; }
+  void EndIfDone() {
+    if (cores == 0 && !waits_for_nodes && done != nullptr) done(receivers);
+  }
 };
 
 std::optional<int64_t> PubSub::Publish(const Publication& publication,
                                        absl::FunctionRef<Done()> wait) {
   SendToNodes(publication);
-  const int64_t receivers = Deliver(publication);
-  if (SendToCores(publication, receivers, wait)) return std::nullopt;
-  return receivers;
+  const int64_t receivers = Deliver(publication, kJustNow);
+  std::shared_ptr<Flight> flight = SendToCores(publication, kJustNow);
+  if (nodes_lag()) {
+    if (flight == nullptr) flight = std::make_shared<Flight>();
+    flight->waits_for_nodes = true;
+    waiting_.push_back(flight);
+  }
+  if (flight == nullptr) return receivers;
+  flight->receivers = receivers;
+  flight->done = wait();
+  return std::nullopt;
+}
+
+void PubSub::PublishOfPartition(Envelope envelope, int64_t age_ms) {
+  const bool is_progress = envelope.kind == Envelope::Kind::kProgress;
+  // First, since a subscriber may be written to at once, and that is behind other nodes.
+  if (core_->transport() != nullptr) links_.Send(envelope, age_ms);
+  Open(envelope, core_->clock().MonotonicMs() - age_ms);
+  if (!is_progress && writes_lag()) core_->HoldWrites(true);
+}
+
+void PubSub::Open(const Envelope& envelope, int64_t published_ms) {
+  using enum MessageLedger::Verdict;
+  const auto open = [this, published_ms](const Envelope& one) {
+    MessageLedger& ledger = core_->engine().core(0).pubsub().ledger_;
+    const MessageLedger::Verdict verdict = one.place.term == 0 ? kNew : ledger.Enter(one.place);
+    if (verdict == kKnown) return;
+    if (verdict == kAfterGap) CloseEverywhere({.everything = true}, published_ms);
+    if (one.kind == Envelope::Kind::kMessage) Spread(one.publication(), published_ms);
+    if (one.kind == Envelope::Kind::kLoss) CloseEverywhere(one.loss, published_ms);
+  };
+  if (!envelope.place.of_events || !envelope.place.is_repeated) return open(envelope);
+  core_->RunAfter(kEventsMayLagMs, [open, envelope] { open(envelope); });
+}
+
+void PubSub::CloseEverywhere(const transport::Loss& loss, int64_t published_ms) {
+  CloseListeners(loss, published_ms);
+  const auto shared = std::make_shared<const transport::Loss>(loss);
+  for (uint32_t i = 0; i < core_->engine().cores(); ++i) {
+    if (i == core_->number()) continue;
+    core_->Post(i, [&there = core_->engine().core(i), shared, published_ms] {
+      there.pubsub().CloseListeners(*shared, published_ms);
+    });
+  }
+}
+
+void PubSub::TurnEnd() {
+  links_.Advance();
+  if (core_->holds_writes() && !writes_lag()) core_->HoldWrites(false);
+  if (waiting_.empty() || nodes_lag()) return;
+  for (const std::shared_ptr<Flight>& flight : std::exchange(waiting_, {})) {
+    flight->waits_for_nodes = false;
+    flight->EndIfDone();
+  }
+}
+
+void PubSub::Tick(int64_t now_ms) {
+  if (core_->transport() == nullptr) return;
+  if (!cores_lag()) links_.Confirm(/*least_bytes=*/1);
+  const Engine& engine = core_->engine();
+  const bool has_leader = engine.LeaderOf(engine.map().meta().id) != raft::kNoNode;
+  if (has_leader || in_touch_ms_ == 0) in_touch_ms_ = now_ms;
+  if (now_ms - in_touch_ms_ < kCutOffMs) return;
+  in_touch_ms_ = now_ms;
+  CloseListeners({.everything = true}, kJustNow);
 }
 
 void PubSub::ForEachMessage(const KeyEvent& event,
@@ -316,8 +420,9 @@ void PubSub::ForEachElementMessage(const KeyEvent& event, const std::string& at,
 void PubSub::PublishKeyEvent(const KeyEvent& event) {
   ForEachMessage(event, [this](const Publication& publication) {
     SendToNodes(publication);
-    PassOn(publication, Deliver(publication));
+    Spread(publication, kJustNow);
   });
+  if (writes_lag()) core_->HoldWrites(true);
 }
 
 void PubSub::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final) {
@@ -334,9 +439,8 @@ void PubSub::PublishJointly(const std::shared_ptr<JointKeyEvents>& joint, bool i
   if (--joint->missing > 0) return;
   for (const KeyEvent& event : joint->events) {
     if (!joint->is_final) break;
-    ForEachMessage(event, [this](const Publication& publication) {
-      PassOn(publication, Deliver(publication));
-    });
+    ForEachMessage(event,
+                   [this](const Publication& publication) { Spread(publication, kJustNow); });
   }
   core_->Post(core_->number(), [this, joint] {
     for (const uint32_t number : joint->partitions) {
@@ -354,65 +458,57 @@ void PubSub::SendEventsOf(uint32_t partition, const JointKeyEvents& joint) {
     if (!core_->FindPartition(partition)->Owns(KeySlot(event.key))) continue;
     ForEachMessage(event, [this](const Publication& publication) { SendToNodes(publication); });
   }
+  if (writes_lag()) core_->HoldWrites(true);
 }
 
-bool PubSub::SendToCores(const Publication& publication, int64_t receivers,
-                         absl::FunctionRef<Done()> done) {
+std::shared_ptr<PubSub::Flight> PubSub::SendToCores(const Publication& publication,
+                                                    int64_t published_ms) {
   Engine* engine = &core_->engine();
   std::shared_ptr<Flight> flight;
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     if (i == core_->number() || !engine->core(i).pubsub().MayWant(publication)) continue;
     if (flight == nullptr) {
       flight = std::make_shared<Flight>();
-      flight->sharded = publication.sharded;
-      flight->channel = publication.channel;
-      flight->message = publication.message;
-      flight->receivers = receivers;
-      flight->done = done();
+      flight->envelope = Envelope::Of(publication);
       in_flight_bytes_ += flight->bytes();
     }
-    ++flight->missing;
-    core_->Post(i, [engine, i, home = core_, flight] {
-      const int64_t there = engine->core(i).pubsub().Deliver(flight->publication());
+    ++flight->cores;
+    core_->Post(i, [engine, i, home = core_, flight, published_ms] {
+      const int64_t there =
+          engine->core(i).pubsub().Deliver(flight->envelope.publication(), published_ms);
       engine->core(i).Post(home->number(), [home, flight, there] {
         flight->receivers += there;
-        if (--flight->missing > 0) return;
+        if (--flight->cores > 0) return;
         home->pubsub().in_flight_bytes_ -= flight->bytes();
-        flight->done(flight->receivers);
+        flight->EndIfDone();
       });
     });
   }
-  return flight != nullptr;
+  return flight;
 }
 
 void PubSub::SendToNodes(const Publication& publication) {
-  transport::Transport* transport = core_->transport();
-  if (transport == nullptr) return;
-  const size_t missed =
-      transport->Broadcast(transport::ItemKind::kPublish, kMaxPeerPendingBytes,
-                           transport::EncodePublicationHead(publication), publication.message);
-  CoreStats* stats = core_->stats();
-  ++stats->publications_sent;
-  stats->publications_dropped += missed;
+  if (core_->transport() != nullptr) links_.Send(Envelope::Of(publication), /*age_ms=*/0);
+}
+
+void PubSub::Spread(const Publication& publication, int64_t published_ms) {
+  Deliver(publication, published_ms);
+  SendToCores(publication, published_ms);
 }
 
 void PubSub::OnPeerItem(transport::PeerLink& link, std::string_view bytes) {
-  Publication publication;
-  const Status status = transport::DecodePublication(bytes, &publication);
-  if (!status.ok()) {
-    link.Close(status);
-    return;
-  }
-  ++core_->stats()->publications_received;
-  PassOn(publication, Deliver(publication));
-}
-
-void PubSub::PassOn(const Publication& publication, int64_t receivers) {
-  if (crowded()) {
+  std::optional<transport::NumberedEnvelope> item = links_.Take(link, bytes);
+  if (!item.has_value()) return;
+  Envelope& envelope = item->envelope;
+  if (envelope.kind == Envelope::Kind::kMessage) ++core_->stats()->publications_received;
+  if (item->number == 0 && in_flight_bytes_ > kMostInFlightBytes) {
     ++core_->stats()->publications_dropped;
-    return;
+    envelope.AddTo(&envelope.loss);
+    envelope.kind = Envelope::Kind::kLoss;
   }
-  SendToCores(publication, receivers, [] { return [](int64_t) {}; });
+  const auto age_ms = static_cast<int64_t>(std::min<uint64_t>(item->age_ms, INT64_MAX));
+  Open(envelope, core_->clock().MonotonicMs() - age_ms);
+  if (!cores_lag()) links_.Confirm(kConfirmedBytes);
 }
 
 void PubSub::PublishBehind(Partition* partition, const Gate& gate, const Publication& publication,
@@ -422,12 +518,7 @@ void PubSub::PublishBehind(Partition* partition, const Gate& gate, const Publica
 }
 
 void PubSub::PublishWhenCommitted(ExecContext* context, const Publication& publication) {
-  context->WhenCommitted([core = context->partition().host()->core(), sharded = publication.sharded,
-                          channel = std::string(publication.channel),
-                          message = std::string(publication.message)] {
-    (void)core->own().pubsub().Publish({sharded, channel, message},
-                                       [] { return Done([](int64_t) {}); });
-  });
+  context->PublishWhenCommitted(publication);
 }
 
 }  // namespace holdfast::engine

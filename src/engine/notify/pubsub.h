@@ -8,13 +8,16 @@
 // A core is sent a message only when it may have a listener for it (MayWant). A node is sent every
 // message, as in Redis Cluster: that keeps subscribing a matter of one core.
 //
-// Delivery is at most once. The messages of one publisher arrive in their order; when nodes or
-// links fail, or don't keep up, some of them don't arrive. When a publisher is answered, the
-// message is on its way to the other nodes, and on this node in the queue of each receiver, before
-// any reply that the receiver gets later.
+// A subscriber gets each message once, or is closed. The messages of one publisher arrive in their
+// order. When a publisher is answered, the message is on its way to the other nodes
+// (message_links.h), and on this node in the queue of each receiver, before any reply that the
+// receiver gets later. While cores or nodes lag, publishers wait, and then writes.
 //
-// Nothing here is logged. What a transaction or a script publishes waits until that is committed
-// (PublishBehind, ExecContext::WhenCommitted), and so does an event of a key.
+// A message that comes late has an age, and is only for clients that were listening then.
+//
+// What a transaction or a script publishes waits until that is committed (PublishBehind,
+// PublishWhenCommitted), and so does an event of a key. A new leader repeats what its predecessor
+// may not have published (partition/reply/logged_messages.h).
 //
 // Loop thread of the owning core only, unless a function says otherwise.
 #pragma once
@@ -32,9 +35,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/hash.h"
 #include "engine/client/subscriptions.h"
+#include "engine/notify/message_ledger.h"
+#include "engine/notify/message_links.h"
 #include "partition/reply/gate.h"
 #include "request/key_events.h"
 #include "transport/publication.h"
@@ -67,10 +73,10 @@ class PubSub {
   void UnsubscribeAll(Client* client);
 
   // ---- Publishing. Not from inside a partition's Execute, which is writing a reply into a
-  // client's queue then: a command on keys publishes by ExecContext::WhenCommitted.
+  // client's queue then: a command on keys uses PublishWhenCommitted.
 
-  // Returns the number of receivers on this node, if no other core has to be asked. Otherwise
-  // `wait` is called, and what it returns gets the number later, on this core.
+  // Returns the number of receivers on this node, if no other core has to be asked and no node
+  // lags. Otherwise `wait` is called, and what it returns gets the number later, on this core.
   std::optional<int64_t> Publish(const Publication& publication, absl::FunctionRef<Done()> wait);
   // Publishes when `gate` of `partition`, which is one of this core's, is open. When it will never
   // be, nothing is published and `lost` is called (see GateWaiter::OnGateLost).
@@ -78,6 +84,8 @@ class PubSub {
                      Done done, absl::AnyInvocable<void(bool proposed)> lost);
   // For a command on keys of this core: publishes when what it has done is committed.
   static void PublishWhenCommitted(ExecContext* context, const Publication& publication);
+  // See PartitionHost::Publish.
+  void PublishOfPartition(transport::Envelope envelope, int64_t age_ms);
   // An event of a key that is committed, as messages on the channels that the configuration names.
   void PublishKeyEvent(const KeyEvent& event);
   // A partition of this core has published what comes before these events, or, unless `is_final`,
@@ -89,8 +97,12 @@ class PubSub {
   //
   // Other nodes get each partition's from its core, so that what happens to one key stays in order.
   void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final);
-  // So much is on its way to other cores that publishers should wait until theirs has arrived.
-  bool crowded() const { return in_flight_bytes_ > kMaxInFlightBytes; }
+  // So much is on its way to other cores or nodes that publishers should wait for their replies.
+  bool crowded() const { return cores_lag() || nodes_lag(); }
+  // Whether a node that can be reached may lack a message of this core.
+  bool owes_messages() const { return links_.is_unconfirmed(); }
+  void TurnEnd();
+  void Tick(int64_t now_ms);
   // Tells those of this core's clients that listen to a channel, each by a text of its own.
   void Tell(std::string_view channel, absl::FunctionRef<std::string(const Client&)> text);
   // An item of kind kPublish. Closes links that send nonsense.
@@ -139,21 +151,33 @@ class PubSub {
   using NameTable = absl::flat_hash_map<std::string, Clients, NameHash, std::equal_to<>>;
   struct Flight;
 
-  // Bytes of messages that may be on their way to other cores. With more, publishers wait, and key
-  // events and messages of other nodes are dropped.
+  // Bytes of messages on their way to other cores. With more, publishers and writes wait, and other
+  // nodes get no confirmations.
   static constexpr size_t kMaxInFlightBytes = size_t{64} << 20;
+  // Bytes that another node hasn't confirmed. With more, publishers wait, and then writes.
+  static constexpr size_t kMaxLagBytes = size_t{8} << 20;
+  static constexpr size_t kMaxLagOfWritesBytes = size_t{32} << 20;
+  // The time of a message that is for all who listen now.
+  static constexpr int64_t kJustNow = INT64_MAX;
   static constexpr size_t kInterestBuckets = 4096;
 
   const NameTable& Table(SubscriptionKind kind) const { return tables_[static_cast<size_t>(kind)]; }
   std::atomic<uint32_t>& Interest(SubscriptionKind kind, std::string_view name);
-  int64_t Deliver(const Publication& publication);
-  // Hands it to the other cores that may want it; false when there are none.
-  bool SendToCores(const Publication& publication, int64_t receivers,
-                   absl::FunctionRef<Done()> done);
+  bool cores_lag() const { return in_flight_bytes_ > kMaxInFlightBytes; }
+  bool nodes_lag() const { return links_.lag_bytes() > kMaxLagBytes; }
+  bool writes_lag() const { return cores_lag() || links_.lag_bytes() > kMaxLagOfWritesBytes; }
+  // `published_ms`, here and below: monotonic, and no earlier than the real time.
+  int64_t Deliver(const Publication& publication, int64_t published_ms);
+  // Hands it to the other cores that may want it; null when there are none.
+  std::shared_ptr<Flight> SendToCores(const Publication& publication, int64_t published_ms);
   void SendToNodes(const Publication& publication);
-  // Hands a message to the other cores, or drops it if too much is on its way. How many clients get
-  // it there isn't asked.
-  void PassOn(const Publication& publication, int64_t receivers);
+  // Delivers it on all cores. How many clients get it isn't asked.
+  void Spread(const Publication& publication, int64_t published_ms);
+  // Does on this node what the envelope says, unless that was done before.
+  void Open(const transport::Envelope& envelope, int64_t published_ms);
+  // Closes those that listened to any of these channels then, on all cores or on this one.
+  void CloseEverywhere(const transport::Loss& loss, int64_t published_ms);
+  void CloseListeners(const transport::Loss& loss, int64_t published_ms);
   void PutBefore(Client* client, std::string_view bytes);
   // The event as messages on the channels that the configuration names.
   void ForEachMessage(const KeyEvent& event,
@@ -167,6 +191,10 @@ class PubSub {
   Core* const core_;
   std::array<NameTable, kSubscriptionKinds> tables_;
   size_t in_flight_bytes_ = 0;
+  MessageLinks links_{core_};
+  std::vector<std::shared_ptr<Flight>> waiting_;  // whose publishers wait until no node lags
+  MessageLedger ledger_;                          // core 0's is that of the node
+  int64_t in_touch_ms_ = 0;  // when the meta group last had a leader, or listeners were closed
   AfterReply* keeping_ = nullptr;  // the innermost one
 
   // How many of this core's subscriptions to channels fall into a bucket by their hash, and how

@@ -158,7 +158,7 @@ void Tracking::Remember(Client* client, const Command& command, Args args,
   // Only reads count, and scripts, which may read all keys that they declare.
   if (!command.has(kReadonly) && (command.acl & kAclScripting) == 0) return;
   std::vector<int> positions;
-  if (command.searches() || !FindKeys(command, args, &positions)) return;
+  if (command.names_prefix() || !FindKeys(command, args, &positions)) return;
   for (const int i : positions) Add(args[static_cast<size_t>(i)], {client->id, seen});
 }
 
@@ -194,19 +194,45 @@ void Tracking::ScriptAnswered(const ReplyAddress& place, const Command& command,
   }
 }
 
+void Tracking::TakeScriptReads(uint64_t id, const ScriptReads* reads, int64_t left_ns) {
+  const auto found = clients_.find(id);
+  if (found == clients_.end() || found->second->tracking->options.broadcast) return;
+  Client* const client = found->second;
+  if (reads == nullptr || !reads->is_complete) {
+    client->tracking->flushed_at = UINT64_MAX;  // an earlier flush may be in front of this reply
+    return Tell(client, nullptr);
+  }
+  Engine& engine = core_->engine();
+  KeyList changed;
+  for (const std::string& key : reads->keys) {
+    // First, so that a change either finds the reader or is found here.
+    Add(key, {.client = id, .seen = {}});
+    // A script may select any database.
+    bool may_be_stale = engine.DatabasesInMemory() != 0;
+    for (uint32_t i = 0; i < engine.cores(); ++i) {
+      may_be_stale |= engine.core(i).tracking().MayHaveTold(key, left_ns);
+    }
+    if (may_be_stale) changed.push_back(key);
+  }
+  if (!changed.empty()) Tell(client, &changed);
+}
+
 std::vector<std::string> Tracking::KeysWithoutLog(const Client& client, const Command& command,
                                                   Args args) const {
   std::vector<std::string> keys;
   const uint32_t in_memory = core_->engine().DatabasesInMemory();
-  if (in_memory == 0 || !(Remembers(client) || client.tracking->options.broadcast)) return keys;
+  const bool remembers = Remembers(client);
+  if (!remembers && !client.tracking->options.broadcast) return keys;
   bool may_be_there = (in_memory >> client.db & 1) != 0;
   std::vector<int> positions;
   const auto add = [&](const Command& one, Args its_args) {
-    may_be_there |= one.selects();
+    may_be_there |= one.selects() && in_memory != 0;
     // A script may select any database.
-    if ((one.acl & kAclScripting) == 0 && !(may_be_there && one.has(kReadonly))) return;
+    const bool is_script = (one.acl & kAclScripting) != 0;
+    const bool lacks_log = is_script ? in_memory != 0 : may_be_there && one.has(kReadonly);
+    if (one.names_prefix() ? !(remembers && one.has(kReadonly)) : !lacks_log) return;
     positions.clear();
-    if (one.searches() || !FindKeys(one, its_args, &positions)) return;
+    if (!FindKeys(one, its_args, &positions)) return;
     for (const int i : positions) keys.emplace_back(its_args[static_cast<size_t>(i)]);
   };
   if (!command.has(kRunsQueued)) {
@@ -243,6 +269,11 @@ std::atomic<uint32_t>& Tracking::Interest(std::string_view key) {
 bool Tracking::MayWant(std::string_view key) const {
   // Sequentially consistent, as the writes: a commit after a read began finds the reader here.
   return broadcasting_.load() > 0 || (*interest_)[Hash64(key) % kInterestBuckets].load() > 0;
+}
+
+bool Tracking::MayHaveTold(std::string_view key, int64_t since_ns) const {
+  return all_changed_ns_.load() >= since_ns ||
+         changed_ns_[Hash64(key) % kChangeBuckets].load() >= since_ns;
 }
 
 Tracking::Reader* Tracking::FindReader(std::string_view key, uint64_t client) {
@@ -412,6 +443,7 @@ void Tracking::Hear(const ChangedSince& changed) {
 void Tracking::Queue(std::string_view key, const ChangePosition& position,
                      const data::Author& author) {
   Engine& engine = core_->engine();
+  changed_ns_[Hash64(key) % kChangeBuckets].store(core_->clock().MonotonicNs());
   queued_.resize(engine.cores());
   for (uint32_t i = 0; i < engine.cores(); ++i) {
     if (queued_[i].everything || !engine.core(i).tracking().MayWant(key)) continue;
@@ -427,6 +459,7 @@ void Tracking::Queue(std::string_view key, const ChangePosition& position,
 
 void Tracking::EverythingChanged() {
   if (IsIdle()) return;
+  all_changed_ns_.store(core_->clock().MonotonicNs());
   queued_.resize(core_->engine().cores());
   for (Changes& changes : queued_) changes.everything = true;
   Distribute();

@@ -25,8 +25,11 @@
 // FLUSHALL: when it gets a snapshot instead of entries, when a partition has lost its leader (it
 // may be this node that is cut off), and when more is on its way to another core than may be.
 //
-// No log tells of changes in a database that is in memory only. So what a client reads there is
-// told as changed right behind the reply.
+// The keys that a script reads elsewhere without declaring them enter the table only with its
+// reply. If one may have changed since the request left, the client is told at once.
+//
+// No log tells of changes in a database that is in memory only, and no table has all keys of a
+// prefix or an index. So what a client reads there is told as changed right behind the reply.
 //
 // NOLOOP: entries name the authors of such clients' changes (data/effect.h), so that a client's
 // node knows the client's own changes, whichever way they went. A client whose write was answered
@@ -57,6 +60,7 @@
 #include "partition/commit_listener.h"
 #include "request/caller.h"
 #include "request/command.h"
+#include "request/script_reads.h"
 
 namespace holdfast::engine {
 
@@ -112,6 +116,9 @@ class Tracking final : public CommitListener {
   void RememberScript(const ReplyAddress& place, const Command& command, Args args);
   void ScriptAnswered(const ReplyAddress& place, const Command& command, Args args,
                       bool read_nothing);
+  // The client has the reply of scripts, whose request left at the monotonic `left_ns`. `reads`
+  // null: they may have read anything.
+  void TakeScriptReads(uint64_t client, const ScriptReads* reads, int64_t left_ns);
   // The keys of the client's next request, or of the transaction that it ends, whose changes nobody
   // would tell; and what is to be done with them when the request has been taken.
   std::vector<std::string> KeysWithoutLog(const Client& client, const Command& command,
@@ -174,6 +181,8 @@ class Tracking final : public CommitListener {
   bool IsIdle() const;
   // Whether a client of this core may have to hear of the key. Any thread.
   bool MayWant(std::string_view key) const;
+  // Whether this core may have told of a change of the key since then. Any thread.
+  bool MayHaveTold(std::string_view key, int64_t since_ns) const;
   void Add(std::string_view key, const Reader& reader);
   static Readers::iterator LowerBound(Readers* readers, uint64_t client);
   Reader* FindReader(std::string_view key, uint64_t client);
@@ -207,6 +216,7 @@ class Tracking final : public CommitListener {
   bool IsOwn(const Client& client, const data::Author& author) const;
 
   static constexpr size_t kInterestBuckets = 16384;
+  static constexpr size_t kChangeBuckets = 4096;
   // Bytes of changes that may be on their way to other cores, and of messages that may wait for one
   // client's reply. With more, clients are told that everything has changed.
   static constexpr size_t kMaxInFlightBytes = size_t{64} << 20;
@@ -236,6 +246,9 @@ class Tracking final : public CommitListener {
   // Written by this core, read by all.
   std::unique_ptr<std::array<std::atomic<uint32_t>, kInterestBuckets>> interest_;
   std::atomic<uint32_t> broadcasting_{0};
+  // When this core last told of a key in a bucket, and of all keys; monotonic. Shared likewise.
+  std::array<std::atomic<int64_t>, kChangeBuckets> changed_ns_{};
+  std::atomic<int64_t> all_changed_ns_{0};
 };
 
 }  // namespace holdfast::engine

@@ -14,6 +14,11 @@
 namespace holdfast::engine {
 namespace {
 
+bool MayBeCached(const PeerReply& reply) {
+  const auto is_value = [](const std::string& one) { return !one.starts_with('-'); };
+  return reply.error.empty() && reply.executed && std::ranges::any_of(reply.replies, is_value);
+}
+
 bool StartsMoves(const PeerRequest& request) {
   if (request.type != PeerRequestType::kCommand) return false;
   return request.commands[0].command->has(kStartsMoves);
@@ -94,6 +99,8 @@ void Operation::AdoptBlocked(Args args) {
 
 void Operation::AdoptSuspended(Partition* partition) {
   Init({});
+  // What its scripts have read so far is tracked already.
+  if (tracks_reads_) tracked_ns_ = home_.core().clock().MonotonicNs();
   AwaitRun(partition);
 }
 
@@ -312,8 +319,13 @@ void Operation::Attempt() {
 void Operation::TrackReads() {
   has_tracked_reads_ = true;
   KeepArgs();
-  request.asks_reads = has_scripts_ && request.type == PeerRequestType::kCommand;
+  request.asks_reads = has_scripts_;
+  if (has_scripts_) tracked_ns_ = home_.core().clock().MonotonicNs();
   host_.TrackReads(*this);
+}
+
+void Operation::TrackScriptReads(const ScriptReads* reads) {
+  if (tracks_reads_ && has_scripts_) host_.TrackScriptReads(reply.client, reads, tracked_ns_);
 }
 
 bool Operation::FollowsKeys() const {
@@ -526,12 +538,15 @@ void Operation::Finish(PeerReply&& result) {
   if (retry.may_have_run()) home_.txn_queue().NoteDoubt();
   if (is_attempt_ && pipeline_ != nullptr) NoteInSeries(result);
   End();
+  const bool may_be_cached = tracks_reads_ && MayBeCached(result);
+  const std::shared_ptr<const ScriptReads> reads = may_be_cached ? result.reads : nullptr;
   if (answer_ != nullptr) {
     auto call = std::exchange(answer_, nullptr);
     call(*this, std::move(result));
   } else {
     host_.Reply(*this, std::move(result));
   }
+  if (may_be_cached) TrackScriptReads(reads.get());
   if (holds_client_) host_.Release(reply.client);
 }
 

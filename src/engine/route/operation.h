@@ -232,6 +232,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // wake-up too many does no harm. It locks cores only for a multi-partition request.
   void Attempt();
   void TrackReads();
+  // The client has got the reply of a request that has run. `reads`: see PeerReply.
+  void TrackScriptReads(const ScriptReads* reads);
   // Whether the operation takes its request to the children of a sealed partition. Otherwise the
   // request gets kReshaped, and the code that has made it sends it anew.
   bool FollowsKeys() const;
@@ -377,6 +379,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   State state_ = State::kNew;
   bool holds_client_ = false;
   bool has_tracked_reads_ = false;
+  int64_t tracked_ns_ = 0;  // when that was; monotonic
   bool has_scripts_ = false;
   bool was_prepared_ = false;  // `prepare` was called, which counts as the start of its wait
   bool has_timer_ = false;     // see WaitForLeaders

@@ -322,6 +322,7 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
     CHECK(state_ == State::kRunning);
     End();
     answer_gated_(*this, first, result, std::move(replies));
+    if (result.reads != nullptr) TrackScriptReads(result.reads.get());
     if (holds_client_) host_.Release(reply.client);
     return;
   }

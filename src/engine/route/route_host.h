@@ -65,6 +65,9 @@ class RouteHost {
   virtual bool IsPaused(const Routed& routed) = 0;
   // Has the client told of changes of the keys that the request reads (engine/notify/tracking.h).
   virtual void TrackReads(const Routed& routed) = 0;
+  // The same for the keys that its scripts haven't declared, when the client has its reply. See
+  // Tracking::TakeScriptReads.
+  virtual void TrackScriptReads(uint64_t /*client*/, const ScriptReads*, int64_t /*left_ns*/) {}
   // Gives a request what its scripts need on another core or node (Command::forward). Returns the
   // error that refuses it; else empty.
   virtual std::string_view AttachScripts(PeerRequest* request) = 0;

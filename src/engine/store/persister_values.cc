@@ -113,7 +113,7 @@ void Persister::DropValues() {
 }
 
 void Persister::TellCaughtUp() {
-  if (!saturated()) {
+  if (!core_->StoreIsBehind()) {
     for (const auto& slot : slots_) slot->partition->values().StoreCaughtUp();
   }
   DeliverValues();

@@ -97,6 +97,7 @@ void LongRuns::RestartOnAll() {
   host_->NoteWideScript(ended->request());
   PeerRequest request;
   request.SetCaller(caller);
+  request.asks_reads = caller.asks_reads || caller.reader != 0;
   request.partition = partition_->id();
   request.type = caller.in_transaction ? PeerRequestType::kMultiPartitionExec
                                        : PeerRequestType::kMultiPartitionCommand;
@@ -119,6 +120,7 @@ void LongRuns::RestartOnAll() {
     if (!done) return;
     ExecResult result;
     result.is_write = attempt.is_set();  // it may be one, so its origin must not drop the reply
+    result.reads = reply.reads;
     if (reply.IsGivenBack()) {
       result.refusal = kNotColocated;
       const bool is_closed = partition->notes().Refuses(attempt);

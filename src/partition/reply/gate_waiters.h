@@ -66,7 +66,23 @@ class ReplyWaiter final : public GateWaiter {
   Done done_;
 };
 
-// The tasks of ExecContext::WhenCommitted.
+// The messages of ExecContext::PublishWhenCommitted.
+class CommittedMessages final : public GateWaiter {
+ public:
+  CommittedMessages(PartitionHost* host, std::vector<transport::Envelope> messages)
+      : host_(host), messages_(std::move(messages)) {}
+
+  void OnGateOpen() override {
+    for (transport::Envelope& one : messages_) host_->Publish(std::move(one), /*age_ms=*/0);
+  }
+  void OnGateLost(bool) override {}
+
+ private:
+  PartitionHost* host_;
+  std::vector<transport::Envelope> messages_;
+};
+
+// Tasks that run only if the gate opens.
 class CommittedTasks final : public GateWaiter {
  public:
   explicit CommittedTasks(std::vector<absl::AnyInvocable<void()>> tasks)

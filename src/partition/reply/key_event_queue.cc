@@ -10,7 +10,7 @@
 namespace holdfast::engine {
 namespace {
 
-// Events that wait for their entries beyond this are dropped.
+// Events that wait for their entries beyond this are dropped, and their subscribers closed.
 constexpr size_t kMaxQueuedEventBytes = size_t{64} << 20;
 // Room for so many is kept from batch to batch.
 constexpr size_t kKeptEvents = 1024;
@@ -25,7 +25,10 @@ size_t BytesOf(const KeyEvent& event) {
 }  // namespace
 
 bool KeyEventQueue::Add(KeyEvent event) {
-  if (bytes_ + BytesOf(event) > kMaxQueuedEventBytes) return false;
+  if (bytes_ + BytesOf(event) > kMaxQueuedEventBytes) {
+    has_dropped_ = true;
+    return false;
+  }
   bytes_ += BytesOf(event);
   open_.push_back(std::move(event));
   return true;
@@ -99,19 +102,22 @@ void Partition::AddKeyEvent(KeyEvent event) {
   if (is_meta_) return;
   if (workspace_ != nullptr) return workspace_->Keep(std::move(event));
   const std::shared_ptr<JointKeyEvents> joint = event.joint;
-  if (key_events_.Add(std::move(event))) {
-    host_->NeedsTurnEnd(this);
-  } else {
-    ++host_->stats()->publications_dropped;
-    if (joint != nullptr) host_->JoinKeyEvents(joint, false);
-  }
+  host_->NeedsTurnEnd(this);
+  if (key_events_.Add(std::move(event))) return;
+  ++host_->stats()->publications_dropped;
+  if (joint != nullptr) host_->JoinKeyEvents(joint, false);
 }
 
 void Partition::PublishKeyEvents() {
+  if (key_events_.TakeDropped()) {
+    host_->Publish({.kind = transport::Envelope::Kind::kLoss, .loss = {.key_events = true}},
+                   /*age_ms=*/0);
+  }
   key_events_.Publish(
       commit_index_, [this](const KeyEvent& event) { host_->PublishKeyEvent(event); },
       [this](const auto& joint) { host_->JoinKeyEvents(joint, true); });
   told_index_ = std::max(told_index_, std::min(commit_index_, key_events_.waits_behind()));
+  messages_.NoteEventsTold(told_index_);
 }
 
 void Partition::EndJointEvents(const JointKeyEvents& joint) {

@@ -21,7 +21,9 @@ class KeyEventQueue {
  public:
   // Adds an event of the open batch. False, and it is dropped, when too much waits.
   bool Add(KeyEvent event);
-  bool empty() const { return open_.empty() && closed_.empty(); }
+  // Whether any was dropped since the last call.
+  bool TakeDropped() { return std::exchange(has_dropped_, false); }
+  bool empty() const { return open_.empty() && closed_.empty() && !has_dropped_; }
   // How many events belong to the open batch.
   size_t open() const { return open_.size(); }
   // The open batch is entry `entry` now.
@@ -48,7 +50,8 @@ class KeyEventQueue {
   std::vector<KeyEvent> open_;
   std::deque<KeyEvent> closed_;
   bool joined_ = false;  // the first one's `joint` was shown
-  size_t bytes_ = 0;     // of both
+  bool has_dropped_ = false;
+  size_t bytes_ = 0;  // of both
 };
 
 }  // namespace holdfast::engine

@@ -407,7 +407,7 @@ void Coordinator::Conclude(Workspace* workspace) {
     writes |= write_set.changes();
   }
   // A note keeps an attempt from publishing twice.
-  writes |= home_.has_value() && !changes_.announcements.empty();
+  writes |= home_.has_value() && !changes_.messages.empty();
   if (writes && !std::exchange(writes_, true)) {
     // It has published, or has found a key expired.
     for (auto& [partition, site] : sites_) site.state = Site::State::kShort;
@@ -480,6 +480,13 @@ void Coordinator::Commit() {
     commit.prepared.emplace_back(partition, site.answer.index);
   }
   if (home_.has_value()) commit.notes = NotesOfMembers();
+  // In the primary's log they outlive this node.
+  if (commit.writes() && setting_.node->AllRead(kProtocolWithOneOrder)) {
+    for (transport::Envelope& one : std::exchange(changes_.messages, {})) {
+      commit.write_set.events.push_back({one.sharded ? 1u : 0u, std::string(kMessageEvent),
+                                         std::move(one.channel), std::move(one.message)});
+    }
+  }
   commit_ms_ = NowMs();
   may_have_committed_ = true;
   Steps steps;
@@ -514,8 +521,8 @@ void Coordinator::Committed() {
 
 void Coordinator::Succeed() {
   for (auto& [partition, site] : sites_) site.state = Site::State::kFree;
-  for (const auto& announcement : std::exchange(changes_.announcements, {})) {
-    announcement->OnGateOpen();
+  for (transport::Envelope& one : std::exchange(changes_.messages, {})) {
+    setting_.node->Publish(std::move(one), /*age_ms=*/0);
   }
   // It has changed something as it began to wait.
   if (blocked_.has_value()) return Attempt();

@@ -26,6 +26,7 @@ ExecResult LocalTxn::Finish(Outcome* outcome, bool unconfirmed) {
   PassOnEvents();
   ExecResult result;
   result.is_write = changes_;
+  result.reads = std::move(outcome->reads);
   result.others.reserve(members_.size() - 1);
   const bool needs_entries = NeedsEntries();
   if (needs_entries) NameNeeds();
@@ -36,6 +37,7 @@ ExecResult LocalTxn::Finish(Outcome* outcome, bool unconfirmed) {
     Partition* const partition = member.partition;
     Outcome own;
     own.client = may_run_again ? outcome->client : 0;
+    own.saw_memory = outcome->saw_memory;
     own.deferred = outcome->deferred;
     own.wrote = needs_entries;
     own.needs_round = outcome->needs_round;

@@ -316,6 +316,13 @@ void Participant::Do(const TxnId& id, const TxnCommit& commit, Result* result) {
   partition_->PutOwn(data::CommitRecordName(partition_->slots().first, id),
                      data::EncodeCommitRecord(record), host_->NowMs());
   for (const TxnNote& member : commit.notes) notes.AddMember(member);
+  for (const data::WriteSet::Event& event : commit.write_set.events) {
+    if (event.name != kMessageEvent) continue;
+    result->outcome.committed.push_back(
+        transport::Envelope::Of({event.db != 0, event.key, event.elements}));
+  }
+  // Only the coordinator knows which databases they have seen.
+  result->outcome.saw_memory = partition_->keyspace().map().in_memory != 0;
   NoteWritten(result);
 }
 

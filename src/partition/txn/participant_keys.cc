@@ -357,6 +357,7 @@ void Participant::ApplyWriteSet(const data::WriteSet& write_set) {
   partition_->histories().EndTransaction();
   for (const data::WriteSet::Renewal& renewal : write_set.renewals) Renew(renewal);
   for (const data::WriteSet::Event& event : write_set.events) {
+    if (event.name == kMessageEvent) continue;
     partition_->AddKeyEvent({0, event.db, LastingName(event.name), event.key, event.elements});
   }
   for (const data::SessionId& session : ended) partition_->sessions().EndSession(session, now_ms);

@@ -203,14 +203,7 @@ void Workspace::EndJob(const ExecResult& result, std::vector<std::string> replie
   partition_->ProposeBatch();
   const size_t changes = payloads_.size() + renewals_.size();
   job.has_changes = changes != std::exchange(changes_before_, changes);
-  job.publishes = !partition_->announcements_.empty();
-  for (auto& one : std::exchange(partition_->announcements_, {})) {
-    announcements_.push_back(std::move(one));
-  }
-  std::vector<GateQueue::Item> waiting;
-  partition_->gates_.TakeAll(&waiting);
-  job.publishes |= !waiting.empty();
-  for (GateQueue::Item& item : waiting) announcements_.push_back(std::move(item.waiter));
+  job.publishes = messages_.size() != std::exchange(messages_before_, messages_.size());
 }
 
 bool Workspace::OvertakesWaiters() {
@@ -270,7 +263,7 @@ Workspace::Changes Workspace::TakeChanges() {
     all.push_back(
         {event.db, std::string(event.name), std::move(event.key), std::move(event.elements)});
   }
-  changes.announcements = std::move(announcements_);
+  changes.messages = std::move(messages_);
   return changes;
 }
 

@@ -20,6 +20,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <span>
 #include <string>
 #include <string_view>
@@ -30,7 +31,6 @@
 #include "partition/exec_result.h"
 #include "partition/outcome.h"
 #include "partition/partition_host.h"
-#include "partition/reply/gate.h"
 #include "request/peer_request.h"
 #include "request/slot_map.h"
 #include "request/txn_message.h"
@@ -108,7 +108,7 @@ class Workspace final : public PartitionHost {
     std::map<uint32_t, data::WriteSet> write_sets;  // by partition
     std::string receipt;                            // see TxnReceipt; empty: there is none to keep
     bool has_histories = false;
-    std::vector<std::unique_ptr<GateWaiter>> announcements;  // of ExecContext::WhenCommitted
+    std::vector<transport::Envelope> messages;  // of ExecContext::PublishWhenCommitted
   };
   Changes TakeChanges();
 
@@ -129,6 +129,9 @@ class Workspace final : public PartitionHost {
   int64_t began_ms() const { return began_ms_; }
   void Keep(SharedBytes payload) { payloads_.push_back(std::move(payload)); }
   void Keep(KeyEvent event) { events_.push_back(std::move(event)); }
+  void Keep(std::vector<transport::Envelope> messages) {
+    messages_.append_range(messages | std::views::as_rvalue);
+  }
   void NoteEndOfAttempt(const Outcome& outcome) {
     jobs_[current_].saw_memory = outcome.saw_memory;
     jobs_[current_].may_write = outcome.may_write;
@@ -220,7 +223,8 @@ class Workspace final : public PartitionHost {
   size_t changes_before_ = 0;      // payloads and renewals of earlier jobs
   size_t reply_bytes_ = 0;
   uint64_t commands_ = 1;  // the number of the command that runs
-  std::vector<std::unique_ptr<GateWaiter>> announcements_;
+  std::vector<transport::Envelope> messages_;
+  size_t messages_before_ = 0;  // those of earlier jobs
   std::optional<Blocked> blocked_;
   std::vector<SharedBytes> payloads_;
   std::vector<KeyEvent> events_;

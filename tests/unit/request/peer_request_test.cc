@@ -2,6 +2,7 @@
 
 #include "base/protocol.h"
 #include "base/rng.h"
+#include "request/script_reads.h"
 
 #include <doctest/doctest.h>
 
@@ -156,6 +157,15 @@ TEST_CASE("replies and cancels arrive as they were sent") {
   of_script.read_nothing = true;
   REQUIRE(DecodePeerReply(EncodePeerReply(of_script), &reply).ok());
   CHECK(reply.read_nothing);
+  CHECK(reply.reads == nullptr);
+  const auto reads = std::make_shared<ScriptReads>();
+  for (const char* key : {"b", "", "a", "b"}) reads->Add(key);
+  of_script.reads = reads;
+  REQUIRE(DecodePeerReply(EncodePeerReply(of_script), &reply).ok());
+  CHECK(reply.reads->keys == reads->keys);
+  reads->Add(std::string(ScriptReads::kMostBytes, 'k'));
+  REQUIRE(DecodePeerReply(EncodePeerReply(of_script), &reply).ok());
+  CHECK(reply.reads == nullptr);
   CHECK(reply.executed);
   CHECK(reply.TakeBytes() == ":1\r\n");
   PeerCancel cancel;
