@@ -7,7 +7,9 @@
 
 #include "base/check.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "data/table.h"
+#include "dispatch/moment_rounds.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
@@ -42,7 +44,24 @@ struct Spread {
   OwnedArgs whole = {};    // of a command that each partition gets as it is
   OnParts then = nullptr;  // takes the replies instead of `slot`
   bool is_atomic = false;  // it has one part, which runs on all partitions that it needs
+  std::optional<MomentRounds> rounds = {};  // nullopt: each partition is asked once
 };
+
+// Whether the replies of partitions that run the command by themselves have to be of one moment.
+bool NeedsMoment(const Client& client, const Command& command) {
+  // With kFirstOk all partitions answer the same.
+  if (!command.has(kReadonly) || command.merge == Merge::kFirstOk) return false;
+  return client.core->engine().map().is_divided() && client.core->AllRead(kProtocolWithOneOrder);
+}
+
+MomentRounds RoundsFor(const Client& client) {
+  Core& core = *client.core;
+  // Readers that share a name merely share their pauses.
+  constexpr int kClientBits = 20;
+  const uint64_t reader =
+      static_cast<uint64_t>(core.NowMs()) << kClientBits | client.id % (uint64_t{1} << kClientBits);
+  return {reader, core.clock().MonotonicMs(), core.config().cluster_retry_timeout_ms};
+}
 
 // The keys of a request that are in one partition.
 struct KeysOfPartition {
@@ -108,12 +127,21 @@ void TakePart(Core* home, const std::shared_ptr<Spread>& spread, size_t i, PeerR
   if (owner == nullptr) return;
   const bool is_outdated =
       std::ranges::count(spread->replies, PeerReply::Error(kReshaped).TakeBytes()) > 0;
-  if (is_outdated) return SendParts(owner, spread);
+  std::optional<MomentRounds>& rounds = spread->rounds;
+  if (is_outdated && rounds.has_value()) rounds->StartOver();
+  const bool is_over = !is_outdated && (!rounds.has_value() ||
+                                        rounds->End(&spread->replies, home->clock().MonotonicMs()));
+  // An answer may come from code that is using a partition. So the next round begins in a task of
+  // its own, and so does `then`, which may lock cores.
+  if (!is_over) {
+    return home->Post(home->number(), [home, spread] {
+      if (Client* const client = home->FindClient(spread->client)) SendParts(client, spread);
+    });
+  }
   if (spread->then == nullptr) {
     return owner->ReplyArrived(spread->slot, MergeReplies(*spread->command, spread->protocol,
                                                           spread->slot, spread->replies));
   }
-  // An answer may come from code that is using a partition, and `then` may lock cores.
   home->Post(home->number(), [home, spread] {
     Client* const client = home->FindClient(spread->client);
     if (client == nullptr) return;
@@ -141,10 +169,20 @@ void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
   }
   const size_t parts = spread->missing = spread->parts.size();
   spread->replies.resize(parts);
+  if (!spread->is_atomic && !spread->rounds.has_value() && NeedsMoment(*client, command)) {
+    spread->rounds.emplace(RoundsFor(*client));
+  }
+  std::vector<MomentStep> steps;
+  if (spread->rounds.has_value()) {
+    const SlotMap& map = home->engine().map();
+    steps = spread->rounds->Begin(parts, home->clock().MonotonicMs(),
+                                  /*may_pause=*/HaveLeaders(map, map.partition_ids()));
+  }
   for (size_t i = 0; i < parts; ++i) {
     Part& part = spread->parts[i];
     Operation::Description description =
         Describe(*client, part.partition, {&command, client->db, std::move(part.args)}, 0);
+    if (!steps.empty()) description.request.moment = steps[i];
     if (together.size() > 1) {
       description.request.type = PeerRequestType::kMultiPartitionCommand;
       description.partitions = together;
@@ -307,7 +345,7 @@ void AskEachPartition(Client* client, const Command& command, Args args, OnParts
   SendParts(client, HoldForParts(client, command, args, std::move(then)));
 }
 
-void AskAtOneMoment(Client* client, const Command& command, Args args, OnParts then) {
+void AskTogether(Client* client, const Command& command, Args args, OnParts then) {
   const auto spread = HoldForParts(client, command, args, std::move(then));
   spread->is_atomic = true;
   SendParts(client, spread);

@@ -21,7 +21,7 @@
 namespace holdfast::engine {
 
 // Runs a command that concerns the whole keyspace, and merges the replies as command.merge says.
-// Not atomic across partitions.
+// A read sees one moment (moment_rounds.h), unless it goes by a cursor.
 void RunOnEachPartition(Client* client, const Command& command, Args args);
 
 // Answers a read such as MGET from this node's copies of its partitions, at one moment and however
@@ -29,14 +29,14 @@ void RunOnEachPartition(Client* client, const Command& command, Args args);
 // route is kMultiPartition.
 [[nodiscard]] bool ReadFromCopies(Client* client, const Command& command, Args args);
 
-// Runs the command on each partition by itself. `then` gets their replies, unless the client is
-// gone. The client's next request waits until it has returned.
+// Runs the command on each partition by itself; a read sees one moment. `then` gets their replies,
+// or one error, unless the client is gone. The client's next request waits until it has returned.
 using OnParts =
     absl::AnyInvocable<void(Client* client, Args args, std::vector<std::string> replies)>;
 void AskEachPartition(Client* client, const Command& command, Args args, OnParts then);
 // The same with one reply, of all partitions that the command needs together. A search that finds
 // several leaders gets none.
-void AskAtOneMoment(Client* client, const Command& command, Args args, OnParts then);
+void AskTogether(Client* client, const Command& command, Args args, OnParts then);
 
 // ---- Parts of Dispatch that other files of this folder use, and a Command::send.
 

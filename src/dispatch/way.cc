@@ -11,8 +11,8 @@ bool MayReadCopies(const RequestFacts& request, const NodeFacts& node) {
   return request.command->route == Route::kMultiPartition && IsKeyRead(*request.command);
 }
 
-bool RunsAtomically(const Command& command, const NodeFacts& node) {
-  if (command.route == Route::kByCursor || command.has(kNeverAtomic)) return false;
+bool RunsAsOne(const Command& command, const NodeFacts& node) {
+  if (command.route == Route::kByCursor || command.has(kRunsApart)) return false;
   // SCRIPT KILL and its like have to reach partitions that a script keeps busy.
   if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
   if (!node.in_cluster) return true;
@@ -23,7 +23,7 @@ bool RunsAtomically(const Command& command, const NodeFacts& node) {
 Way WayOnSeveral(const RequestFacts& request, const NodeFacts& node, bool may_read_copies) {
   if (request.command == nullptr || request.is_pinned) return Way::kMultiPartition;
   if (may_read_copies && MayReadCopies(request, node)) return Way::kCopies;
-  return RunsAtomically(*request.command, node) ? Way::kMultiPartition : Way::kEachPartition;
+  return RunsAsOne(*request.command, node) ? Way::kMultiPartition : Way::kEachPartition;
 }
 
 bool MayReadAsFollower(const RequestFacts& request, const NodeFacts& node) {

@@ -18,7 +18,7 @@ enum class Way : uint8_t {
 
   // ---- On several partitions.
   kCopies,          // * a read of this node's copies, which it doesn't lead
-  kMultiPartition,  // on all of them at one moment, as an Operation
+  kMultiPartition,  // on all of them together, as an Operation
   kEachPartition,   // on each by itself; the replies are merged
 
   // ---- On one partition.

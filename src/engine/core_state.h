@@ -178,6 +178,7 @@ class CoreState : public PartitionHost {
   bool MayEvict() const final;
   bool HasVictims(EvictionRank rank) const final;
   void TickSoon() final { WakeAt(1); }
+  void TickAt(int64_t at_ms) final { WakeAt(at_ms); }
   bool AllRead(uint16_t version) const final;
   bool MayRunLocalTxn() const final { return true; }
   bool EvictElsewhere(Partition* asking, size_t max_keys) final {

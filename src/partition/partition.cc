@@ -63,6 +63,14 @@ int64_t BeginOf(SharedWork* shared, const PartitionHost& host) {
   return last_end_ns != 0 ? last_end_ns : host.clock().MonotonicNs();
 }
 
+// Moments::Take. A mark or a refusal needs no proof that this node leads, since the read has that.
+bool TakeStep(Partition* partition, const Request& request, const Caller& caller,
+              resp::Writer* reply, Outcome* outcome) {
+  const bool runs = partition->moments().Take(request, *caller.moment, reply);
+  outcome->tells_no_state = !runs;
+  return runs;
+}
+
 Caller WithErrorCounted(Caller caller) {
   caller.error_counted = true;
   return caller;
@@ -193,6 +201,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     const std::string_view end = runs_.AwaitValues(request);
     if (!end.empty()) return writer.Error("ERR " + std::string(end));
   }
+  if (caller.moment != nullptr && !TakeStep(this, request, caller, &writer, outcome)) return;
   ExecContext context(this, request, caller, &writer, begin_ns);
   context.may_postpone_ = outcome->may_postpone;
   context.may_leave_value_ = outcome->may_leave_value;
@@ -263,8 +272,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     return;
   }
   outcome->deferred = context.deferred_;
-  // A session command's part that runs here is counted with the whole of it, and a deferred reply
-  // when it is written.
+  // A session command is counted as a whole, and a deferred reply when it is written.
   if (request.command->route == Route::kSession || outcome->deferred) return;
   const int64_t end_ns = host_->clock().MonotonicNs();
   AccountRun(context, end_ns - begin_ns - context.paused_ns_, std::string_view(*out).substr(begin));

@@ -22,6 +22,7 @@
 //     ArrivedKeys   the same, at the next leader
 //     Notes         replies in the log             DeferredReplies  long searches
 //     FormerTerm    replies after stepping down    LoggedMessages   messages after a failover
+//     Moments       reads of all partitions
 //
 // One thread at a time: that of the owning core, or the holder of its core lock
 // (engine/core_lock.h). A simulation drives it without one.
@@ -75,6 +76,7 @@
 #include "partition/stats.h"
 #include "partition/txn/apply_queue.h"
 #include "partition/txn/latches.h"
+#include "partition/txn/moments.h"
 #include "partition/txn/participant.h"
 #include "partition/wait/admission.h"
 #include "partition/wait/wait_queue.h"
@@ -151,6 +153,7 @@ class Partition : public replica::StateMachine {
   IndexUpkeep& indexes() { return indexes_; }
   Latches& latches() { return latches_; }
   Participant& participant() { return participant_; }
+  Moments& moments() { return moments_; }
   // Whether distributed transactions have latches or intents on some of its slots.
   bool has_latches() const {
     return !latches_.empty() || !keyspace_->txn_records().intents().empty();
@@ -174,7 +177,7 @@ class Partition : public replica::StateMachine {
     const Command& command = *request.command;
     return queue_.empty() && runs_.idle() && ready() && !has_latches() && !keyspace_->has_cold() &&
            !keyspace_->has_indexes() && keyspace_->Logical(request.db)->element_expiries.empty() &&
-           command.values != ValueUse::kOfFirstKey &&
+           moments_.empty() && command.values != ValueUse::kOfFirstKey &&
            !(command.may_write() && host_->StoreIsBehind());
   }
   // Runs the request's task when what it waits for is there, or when the partition doesn't lead any
@@ -598,6 +601,7 @@ class Partition : public replica::StateMachine {
   Histories histories_{this, host_};
   Latches latches_{this, host_, &expirer_, &load_};
   Participant participant_{this, host_};
+  Moments moments_{this, host_};
   Handover handover_{this, host_};
   ArrivedKeys arrived_keys_{this, host_};
   IndexUpkeep indexes_{this, host_};

@@ -63,6 +63,7 @@ int64_t Partition::Tick() {
   messages_.Tick(now_ms);
   messages_.NoteEventsTold(told_index_);  // they may just have been turned on
   former_term_.Tick(now_ms);
+  moments_.Tick(now_ms);
   if (!ready()) return more ? now_ms + 1 : 0;
   // While a request is suspended, everything has to stay as it left it.
   runs_.NoteTick();

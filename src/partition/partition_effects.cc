@@ -33,6 +33,7 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
                      data::SessionId* session) noexcept {
   // Its effects, which may be in the log already, wouldn't fit any more.
   CHECK_MSG(!Keeps(*key->database, effect->key), "a change of a key that a far transaction holds");
+  if (!moments_.empty()) moments_.NoteEffect(*effect, *key);
   const data::History* const history =
       key->database->histories.empty() ? nullptr : histories_.Describe(effect, *key, now_ms);
   const uint64_t fresh = revisions_->NextAt(now_ms);
@@ -188,6 +189,7 @@ void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
   Append(effect, {});
   keyspace_->Apply(effect, nullptr);
   histories_.ForgetDropped();
+  moments_.NoteChangeOfAll();
   all_touched_ = open_index_;
   TouchWatched(affected, effect.meta.revision, now_ms);
   waits_.WakeDatabases(affected);

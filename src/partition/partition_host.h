@@ -214,6 +214,8 @@ class PartitionHost {
   virtual void NoteWideScript(const Request&) {}
   // Partition::Tick is called without the usual pause.
   virtual void TickSoon() {}
+  // The same at this monotonic time, at the latest.
+  virtual void TickAt(int64_t /*at_ms*/) {}
   // Calls partition->runs().Continue on this loop in a millisecond.
   virtual void ContinueSoon(class Partition* partition) { ContinueLater(partition); }
   // Calls partition->runs().Continue on this loop, after whatever else has something to do.

@@ -144,6 +144,7 @@ void Partition::StepDown(uint64_t term) {
   const bool ends_later = runs_.EndsOnLocalTxn();
   if (!ends_later) runs_.Abandon(/*answer=*/true);
   participant_.Forget();
+  moments_.Forget();
   handover_.Forget();
   notes_.Forget();
   values_.ForgetCopies();

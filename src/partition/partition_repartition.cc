@@ -79,6 +79,7 @@ void Partition::Seal(const std::vector<Partition*>& parents, const data::Reparti
 
 void Partition::AfterSeal() {
   participant_.Forget();
+  moments_.Forget();
   notes_.Forget();
   values_.EndLoads();
   waits_.GiveBlockedBack();

@@ -14,6 +14,7 @@
 
 namespace holdfast::engine {
 
+struct MomentStep;
 struct Once;
 
 // The place of a reply on any core of this node.
@@ -126,7 +127,8 @@ struct Caller {
   uint32_t client_core = 0;  // the core of that client or link
   // The client may send the request again (request/once.h); valid while the command runs.
   const Once* once = nullptr;
-  NamedAttempt attempt;  // of a request that another node has sent
+  const MomentStep* moment = nullptr;  // valid while the command runs; null: it simply runs
+  NamedAttempt attempt;                // of a request that another node has sent
 
   // It has been let in: no lack of room ends it, nor a key that has got another type.
   bool waits_already() const { return retry || has_waited; }

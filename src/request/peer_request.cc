@@ -283,6 +283,10 @@ bool HasItsParts(const PeerRequest& request) {
   if (request.once.has_value() ? !RunsCommands(request) : request.once_limit.has_value())
     return false;
   if (request.acl_allowed_all && request.acl_user.empty()) return false;
+  if (request.moment.has_value() && (request.type != PeerRequestType::kCommand ||
+                                     request.moment->pause_ms > MomentStep::kLongestPauseMs)) {
+    return false;
+  }
   if (request.origin != 0 &&
       (request.term == 0 || !(RunsCommands(request) || request.txn != nullptr)))
     return false;
@@ -352,6 +356,7 @@ Caller PeerRequest::MakeCaller() const {
   caller.request_id = id;
   caller.client_core = client_core;
   if (once.has_value()) caller.once = &*once;
+  if (moment.has_value()) caller.moment = &*moment;
   if (origin != 0) caller.attempt = attempt();
   return caller;
 }
@@ -459,6 +464,7 @@ std::string PeerReply::TakeBytes() {
     AppendVarint(&out, key.revision);
   }
   if (request.type == PeerRequestType::kDistributed) AppendTxnMessage(&out, *request.txn);
+  if (request.moment.has_value()) AppendFields(&out, *request.moment);
   return out;
 }
 
@@ -490,6 +496,8 @@ Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
     if (!ReadTxnMessage(&reader, txn.get())) return Bad("request");
     request->txn = std::move(txn);
   }
+  request->moment.reset();
+  if (!reader.empty() && !ReadFields(&reader, &request->moment.emplace())) return Bad("request");
   if (!reader.empty()) return Bad("request");
   request->no_touch = (flags & kNoTouch) != 0;
   request->asks_reads = (flags & kAsksReads) != 0;

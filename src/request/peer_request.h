@@ -19,7 +19,8 @@
 //            [varint milliseconds until the limit, varint the limit as a time of day], varint
 //            milliseconds waited, address, name, varint count, then for each command: varint db,
 //            varint argc, its arguments, varint count, then for each watched key: varint db, key,
-//            varint revision; [kDistributed: the message (txn_message.h)]
+//            varint revision; [kDistributed: the message (txn_message.h)],
+//            [kCommand: the fields of a MomentStep (base/fields.h)]
 //   series:  u8 2, then requests as byte strings. It is an item kRequest, too: requests of one
 //            connection, each of which gets a reply (engine/route/delegations.h)
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
@@ -45,6 +46,7 @@
 #include "base/status.h"
 #include "request/caller.h"
 #include "request/command.h"
+#include "request/moment_step.h"
 #include "request/once.h"
 #include "request/owned_args.h"
 
@@ -131,6 +133,7 @@ struct PeerRequest {
   std::vector<PeerCommand> commands;      // kCommand: exactly one
   std::vector<WatchedKey> watched;        // of one partition: that of the request
   std::shared_ptr<const TxnMessage> txn;  // for kDistributed
+  std::optional<MomentStep> moment;       // only for a kCommand that reads
 
   uint64_t number() const { return id & ~kSeriesBit; }
   NamedAttempt attempt() const {

@@ -64,8 +64,8 @@ enum class Trait : uint64_t {
 
   // ---- Several partitions
 
-  // It takes long and lets others run meanwhile, so it sees each partition at another moment.
-  kNeverAtomic = uint64_t{1} << 19,
+  // It takes long, so each partition runs it by itself even if one node leads them all.
+  kRunsApart = uint64_t{1} << 19,
   // A distributed transaction has to copy little more for it than its reply has.
   kNeedsLittle = uint64_t{1} << 20,
   // It takes what blocked clients wait for, although its key doesn't shrink (XREADGROUP).

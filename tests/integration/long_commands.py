@@ -411,10 +411,10 @@ def nobody_sees_half_of_a_change():
 @long
 @test
 def nobody_sees_half_of_one_over_partitions():
-    half_of_a_change(Server(partitions=4, cores=2), rounds=8, has_keys=False)  # KEYS sees one partition after the other
+    half_of_a_change(Server(partitions=4, cores=2), rounds=8)
 
 
-def half_of_a_change(server: Server, rounds: int, has_keys=True) -> None:
+def half_of_a_change(server: Server, rounds: int) -> None:
     stop = threading.Event()
     moved = [0]
 
@@ -445,8 +445,7 @@ def half_of_a_change(server: Server, rounds: int, has_keys=True) -> None:
                 equal(len(c("SUNION", "c", "d")), MEMBERS * 3 // 2)
                 equal(c("SINTERCARD", 2, "c", "d"), 0)
                 equal(c("SUNIONSTORE", "e", "c", "d"), MEMBERS * 3 // 2)
-                if has_keys:
-                    equal(len(c("KEYS", "[ko]*:*")), 5000)
+                equal(len(c("KEYS", "[ko]*:*")), 5000)
         finally:
             stop.set()
             for mover in movers:

@@ -1,6 +1,7 @@
 // INFO: gathers what all cores report, then writes the sections asked for.
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <span>
 #include <string>
 #include <vector>
@@ -86,6 +87,27 @@ std::vector<std::string_view> SectionsFor(const std::vector<std::string>& wanted
 
 namespace {
 
+// The cores have reported one after the other, so a key that was renamed meanwhile is counted twice
+// or not at all. Only a node that leads all partitions can do better.
+void CountKeysAtOneMoment(engine::Core& home, CoreReport* report) {
+  engine::Engine& node = home.engine();
+  const auto leads = [&node](uint32_t id) { return node.Leads(id); };
+  if (!node.map().is_divided() || !std::ranges::all_of(node.map().partition_ids(), leads)) return;
+  home.LockCores(std::views::iota(0u, node.cores()) | std::ranges::to<std::vector>());
+  for (uint32_t db = 0; db < report->databases.size(); ++db) {
+    DatabaseReport& sum = report->databases[db];
+    sum.keys = sum.expires = sum.subexpiry = 0;
+    for (const engine::SlotMap::Row& row : node.map().partitions()) {
+      const engine::Partition* const partition = node.core(row.core).FindPartition(row.id);
+      const data::Database* const database = partition->keyspace().Logical(db);
+      if (database == nullptr) continue;
+      sum.keys += database->table.size();
+      sum.expires += database->expiries.size();
+      sum.subexpiry += database->element_expiries.size();
+    }
+  }
+}
+
 void Info(engine::SessionContext& ctx) {
   const std::vector<std::string> wanted(ctx.args.begin() + 1, ctx.args.end());
   const std::vector<std::string_view> sections = SectionsFor(wanted);
@@ -98,7 +120,8 @@ void Info(engine::SessionContext& ctx) {
   GatherReply<CoreReport>(
       ctx, [with_commands](engine::Core& each) { return ReadCore(each, with_commands); },
       [core, sections, as_sentinel, db](std::vector<CoreReport>& reports, resp::Writer& reply) {
-        const CoreReport report = MergeReports(reports);
+        CoreReport report = MergeReports(reports);
+        if (std::ranges::contains(sections, "keyspace")) CountKeysAtOneMoment(*core, &report);
         InfoContext info(*core, report);
         info.as_sentinel = as_sentinel;
         info.db = db;

@@ -22,6 +22,9 @@ Admission Admit(Partition& partition, const Origin& origin, const PeerRequest& r
   for (const PeerCommand& one : request.commands) {
     requests.push_back({one.command, one.args.args(), one.db});
   }
+  if (request.moment.has_value()) {
+    return partition.moments().Admit(origin, requests[0], *request.moment);
+  }
   const bool passes_script =
       request.type == PeerRequestType::kCommand && request.commands[0].command->has(kAllowBusy);
   if (request.type == PeerRequestType::kUnwatch) return partition.Admit(origin, {}, false);

@@ -141,10 +141,11 @@ std::string_view Operation::TakeMarks() {
 
 bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
   // A partition may be kept free for an earlier request, with others of this client behind that.
-  const Origin origin{{reply.core, reply.client, 0},
-                      {},
-                      /*is_multi_partition=*/Previous() == nullptr,
-                      /*in_local_txn=*/request.IsMultiPartition()};
+  const Origin origin{.place = {reply.core, reply.client, 0},
+                      .address = {},
+                      .is_multi_partition = Previous() == nullptr,
+                      .in_local_txn = request.IsMultiPartition(),
+                      .began_ms = retry.began_ms()};
   for (Partition* const partition : partitions_) {
     Admission admission =
         partition->Admit(origin, requests, /*passes_script=*/false, request.watched);

@@ -16,6 +16,7 @@
 #include "partition/txn/local_txn.h"
 #include "request/caller.h"
 #include "request/command.h"
+#include "request/moment_step.h"
 #include "request/once.h"
 #include "request/owned_args.h"
 
@@ -33,11 +34,13 @@ class OwnedCaller {
         address_(caller.address),
         name_(caller.name),
         acl_user_(caller.acl_user),
-        once_(caller.once == nullptr ? Once() : *caller.once) {
+        once_(caller.once == nullptr ? Once() : *caller.once),
+        moment_(caller.moment == nullptr ? MomentStep() : *caller.moment) {
     caller_.address = address_;
     caller_.name = name_;
     caller_.acl_user = acl_user_;
     if (caller.once != nullptr) caller_.once = &once_;
+    if (caller.moment != nullptr) caller_.moment = &moment_;
   }
   OwnedCaller(const OwnedCaller&) = delete;
   OwnedCaller& operator=(const OwnedCaller&) = delete;
@@ -50,6 +53,7 @@ class OwnedCaller {
   const std::string name_;
   const std::string acl_user_;
   const Once once_;
+  const MomentStep moment_;
 };
 
 // How far a run is. It may end in each of these phases, and goes on only as drawn:

@@ -168,7 +168,7 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
   Partition& partition = *partition_;
   const int64_t now_ms = host_->NowMs();
   const FiberRun& run = *run_;
-  if (IsLeaseKeepAlive(requests)) return true;
+  if (IsLeaseKeepAlive(requests) || origin.only_marks) return true;
   const bool only_keeps = requests.size() == 1 && requests[0].command->has(kKeepsSession);
   const bool only_renews =
       requests.size() == 1 && requests[0].command->OnlyRenews(requests[0].args);

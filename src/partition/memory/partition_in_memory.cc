@@ -64,7 +64,9 @@ void Partition::LoseDatabasesInMemory() {
   const uint32_t databases = keyspace_->map().in_memory;
   TouchWatched(databases, revisions_->NextAt(host_->NowMs()), host_->NowMs());
   waits_.WakeDatabases(databases);
-  if (databases != 0) participant_.ForgetMemory();
+  if (databases == 0) return;
+  participant_.ForgetMemory();
+  moments_.NoteChangeOfAll();
 }
 
 }  // namespace holdfast::engine

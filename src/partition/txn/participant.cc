@@ -55,6 +55,10 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
   };
   const data::Keyspace& keyspace = partition_->keyspace();
   if (const auto* latch = std::get_if<TxnLatch>(&message.step)) {
+    // No pause waits for a latch, so this wait needs no order.
+    if (latch->writes && partition_->moments().PausesLatches()) {
+      return {Verdict::kPause, origin.Name()};
+    }
     const Latches& latches = partition_->latches();
     if (const std::optional<Obstacle> obstacle = latches.ObstacleOf(message.id, LatchFor(*latch))) {
       return latch->may_wait && !latches.IsStuck(obstacle->id) ? after(*obstacle) : Admission();
@@ -271,6 +275,8 @@ void Participant::Do(const TxnId& id, const TxnPrepare& prepare, Result* result)
     const bool in_memory = partition_->keyspace().map().IsInMemory(event.db);
     (in_memory ? unlogged_[id] : *write_set).events.push_back(std::move(event));
   }
+  // The commit may change keys at the primary alone, and readers wait only here.
+  partition_->moments().NoteChangeOfAll();
   const data::Intent intent{prepare.primary, latch->ticket.second, latch->slots};
   partition_->PutOwn(data::IntentName(partition_->slots().first, id),
                      data::EncodeIntent(intent, *write_set), host_->NowMs());

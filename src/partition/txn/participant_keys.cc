@@ -335,6 +335,9 @@ void Participant::ApplyWriteSet(const data::WriteSet& write_set) {
   const int64_t now_ms = host_->NowMs();
   std::vector<data::SessionId> ended;
   std::vector<data::SessionId> joined;
+  if (!write_set.effects.empty() || !write_set.unlogged.empty()) {
+    partition_->moments().NoteChangeOfAll();
+  }
   partition_->histories().EndTransaction();
   const auto adopt = [&](const data::Effect& effect) {
     if (effect.kind == data::EffectKind::kDatabases) {

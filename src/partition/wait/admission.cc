@@ -33,6 +33,13 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
   if (requests.size() == 1 && IsClearFor(requests[0])) return {};
   Admission admission =
       AdmitInOrder(origin, requests, passes_script ? Company::kScript : Company::kLongCommand);
+  // Also in place of a long command, so that the next readers see that a write waits. But a busy
+  // script has to refuse it.
+  const bool may_pause =
+      (admission.runs() || admission.verdict == Verdict::kFiber) && !runs_.runs_alone();
+  if (!moments_.empty() && may_pause && moments_.Pauses(origin, requests)) {
+    return {Verdict::kPause, ConnectionOf(origin, requests)};
+  }
   if (!has_latches() || !admission.runs()) return admission;
   std::optional<Obstacle> obstacle = latches_.ObstacleOf(requests, origin.in_local_txn);
   if (!obstacle.has_value()) obstacle = latches_.ObstacleOfWatches(watched);
@@ -114,6 +121,9 @@ void Partition::Hold(Admission admission, HeldRequest request) {
     case Verdict::kIndex:
       host_->TickSoon();
       return queue_.Add(std::move(connection), std::move(request), {awaited::Index()});
+    case Verdict::kPause:
+    case Verdict::kPausedWrites:
+      return moments_.Hold(std::move(admission), std::move(request));
     default:
       return values_.Hold(std::move(admission), std::move(request));
   }

@@ -37,6 +37,8 @@ struct Admission {
     kCopy,   // until the store has room for `copied_bytes`
     kLatch,  // until `obstacle` has ended
     kIndex,
+    kPause,
+    kPausedWrites,
   };
 
   Verdict verdict = Verdict::kRun;

@@ -76,6 +76,10 @@ struct Origin {
   bool is_multi_partition = false;  // as HeldRequest's
   bool in_local_txn = false;        // a script of the request may use any key of the partition
   bool is_step = false;             // of a distributed transaction
+  // For partition/txn/moments.h: the request only sets a mark; and when a request began that comes
+  // for its partitions by itself, monotonic.
+  bool only_marks = false;
+  int64_t began_ms = INT64_MAX;
 
   std::string Name() const;
 };
@@ -123,6 +127,14 @@ struct LatchTurn {
 struct Index {
   auto operator<=>(const Index&) const = default;
 };
+// A reader of one moment may have ended its pause (partition/txn/moments.h).
+struct Pause {
+  auto operator<=>(const Pause&) const = default;
+};
+// The writes that waited for that have had their turn.
+struct PausedWrites {
+  auto operator<=>(const PausedWrites&) const = default;
+};
 // The delivery of an earlier reply to another node's client (engine/route/owed_replies.h).
 struct Delivery {
   std::string connection;
@@ -131,9 +143,9 @@ struct Delivery {
 
 }  // namespace awaited
 
-using WaitReason =
-    std::variant<awaited::Fiber, awaited::Value, awaited::Expiry, awaited::Store, awaited::Copy,
-                 awaited::Latch, awaited::LatchTurn, awaited::Index, awaited::Delivery>;
+using WaitReason = std::variant<awaited::Fiber, awaited::Value, awaited::Expiry, awaited::Store,
+                                awaited::Copy, awaited::Latch, awaited::LatchTurn, awaited::Index,
+                                awaited::Pause, awaited::PausedWrites, awaited::Delivery>;
 
 // Keeps a value in memory while a copy of it lives, on whatever thread; see ColdValues::Pin.
 using ValuePin = std::shared_ptr<char>;

@@ -214,7 +214,7 @@ void AskForFewParts(engine::Client* client, const engine::Command& command, engi
     if (replies.empty()) return AskForParts(owner, command, words, merge);
     TakeParts(owner, command, words, std::move(replies), merge, /*attempt=*/0);
   };
-  engine::AskAtOneMoment(client, command, args, take);
+  engine::AskTogether(client, command, args, take);
 }
 
 bool SendSearch(engine::Client* client, const engine::Command& command, engine::Args args,

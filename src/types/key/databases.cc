@@ -478,7 +478,7 @@ constexpr Row kDatabaseRows[] = {
         .RunsOn(Route::kEveryPartition, Merge::kConcatArrays)
         .Acl(kAclKeyspace | kAclDangerous)
         .Tips("request_policy:all_shards nondeterministic_output_order")
-        .Traits(kNeverAtomic),
+        .Traits(kRunsApart),
     Row("locklist", Locklist, -1, kReadonly, "0.4.0", "[COUNT count]",
         "Names the locks that are held in this database",
         "O(N) for N locks, sessions and keys of sessions")

@@ -87,7 +87,7 @@ TEST_CASE("the rows of each trait") {
       {kChangesMembers, "cluster|addnode cluster|removenode"},
       {kRunsWhenRemoved, "psync"},
       {kSilentWhenRemoved, "sentinel|*"},
-      {kNeverAtomic, "keys"},
+      {kRunsApart, "keys"},
       {kNeedsLittle, "set"},
       {kTakesInPlace, "xreadgroup"},
       {kClosesRevisions, "history|*"},

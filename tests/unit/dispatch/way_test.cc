@@ -19,7 +19,7 @@ const Command kInternalRead{.flags = kReadonly | kInternal, .route = Route::kKey
 const Command kEval{.flags = kMayReplicate, .route = Route::kKeys, .acl = kAclScripting};
 const Command kScriptKill{.route = Route::kEveryPartition, .acl = kAclScripting};
 const Command kDbsize{.flags = kReadonly, .route = Route::kEveryPartition};
-const Command kKeys{.flags = kReadonly, .traits = kNeverAtomic, .route = Route::kEveryPartition};
+const Command kKeys{.flags = kReadonly, .traits = kRunsApart, .route = Route::kEveryPartition};
 const Command kFlushall{.flags = kWrite, .route = Route::kEveryPartition};
 const Command kScan{.flags = kReadonly, .route = Route::kByCursor};
 const Command kSearch{.flags = kReadonly, .route = Route::kKeys, .send = SendsNothing};

@@ -324,5 +324,19 @@ TEST_CASE("a series has whole requests that name one partition") {
   CHECK(last_id(series) == 0);
 }
 
+TEST_CASE("a command carries its step of a moment") {
+  PeerRequest request;
+  request.commands.push_back(Words(0, {"DBSIZE"}));
+  const std::string plain = EncodePeerRequest(request);
+  request.moment = {.reader = UINT64_MAX, .age_ms = 3, .pause_ms = 16, .ticket = 9};
+  const std::string bytes = EncodePeerRequest(request);
+  PeerRequest decoded;
+  REQUIRE(DecodePeerRequest(bytes, &decoded).ok());
+  CHECK(MomentStep::Fields(*decoded.MakeCaller().moment) == MomentStep::Fields(*request.moment));
+  CHECK_FALSE(DecodePeerRequest(bytes.substr(0, bytes.size() - 1), &decoded).ok());
+  REQUIRE(DecodePeerRequest(plain, &decoded).ok());
+  CHECK_FALSE(decoded.moment.has_value());
+}
+
 }  // namespace
 }  // namespace holdfast::engine
