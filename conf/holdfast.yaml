@@ -322,10 +322,11 @@ sentinel-master-name: mymaster
 # through Sentinel. These nodes accept writes all the same. (CONFIG SET, for the whole cluster)
 sentinel-roles: no
 
-# Whether clients for Redis Cluster are told of one master for all slots, even if several nodes
-# lead. Those that ask every master then get each key and each key event once, but their requests
-# take one more hop. (CONFIG SET, for the whole cluster)
-cluster-one-master: no
+# Whether clients for Redis Cluster are told of each node that leads as a master, instead of one
+# master for all slots. Their requests then go straight to the leaders. But each master has all keys
+# and key events, so clients that ask every master get them several times. (CONFIG SET, for the
+# whole cluster)
+cluster-many-masters: no
 
 # Cluster addresses (10.0.0.1:16379) of all nodes, separated by blanks or commas, the same on each
 # of them. They found a cluster when all of them have answered and none belongs to one. A node

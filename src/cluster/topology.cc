@@ -111,7 +111,7 @@ raft::NodeId ServerOf(engine::Core& core, uint32_t partition) {
 
 std::vector<ServedRange> ServedRanges(engine::Core& core) {
   const engine::SlotMap& map = core.engine().map();
-  if (core.config().cluster_one_master) return {{SlotRange(), ServerOf(core, map.first().id)}};
+  if (!core.config().cluster_many_masters) return {{SlotRange(), ServerOf(core, map.first().id)}};
   std::vector<ServedRange> ranges;
   for (const engine::SlotMap::Row& row : map.partitions()) {
     const SlotRange slots = row.slots;

@@ -179,7 +179,8 @@ struct Config {
   std::string client_announce;   // where clients reach this one; empty: bind and port
   std::string sentinel_master_name;
   bool sentinel_roles = false;
-  bool cluster_one_master = false;
+  bool cluster_many_masters = false;
+  bool cluster_one_master = true;
   std::vector<std::string> cluster_nodes;  // cluster addresses of all nodes
   bool bootstrap = false;                  // refused at the start
   int64_t bootstrap_wait_ms = 0;

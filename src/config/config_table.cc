@@ -417,12 +417,13 @@ constexpr Option kOptions[] = {
      .meaning = "Whether ROLE says slave at the nodes that SENTINEL names as replicas. Predis needs "
                 "that to read through Sentinel. These nodes accept writes all the same.",
      .flags = kRuntime | kShared, .field = &Config::sentinel_roles},
-    {.section = kCluster, .name = "cluster-one-master", .type = OptionType::kBool,
+    {.section = kCluster, .name = "cluster-many-masters", .type = OptionType::kBool,
      .default_value = "no",
-     .meaning = "Whether clients for Redis Cluster are told of one master for all slots, even if "
-                "several nodes lead. Those that ask every master then get each key and each key "
-                "event once, but their requests take one more hop.",
-     .flags = kRuntime | kShared, .field = &Config::cluster_one_master},
+     .meaning = "Whether clients for Redis Cluster are told of each node that leads as a master, "
+                "instead of one master for all slots. Their requests then go straight to the "
+                "leaders. But each master has all keys and key events, so clients that ask every "
+                "master get them several times.",
+     .flags = kRuntime | kShared, .field = &Config::cluster_many_masters},
     {.section = kCluster, .name = "cluster-nodes", .type = OptionType::kSpecial,
      .default_value = "",
      .meaning = "Cluster addresses (10.0.0.1:16379) of all nodes, separated by blanks or commas, the "
@@ -833,6 +834,11 @@ constexpr Option kOptions[] = {
      .type = OptionType::kSpecial, .default_value = "yes",
      .meaning = "Only the log changes a follower.",
      .flags = kRedisOnly, .field = SpecialField{nullptr, GetYes}},
+    {.section = kRedis, .name = "cluster-one-master", .type = OptionType::kBool,
+     .default_value = "yes",
+     .meaning = "Clients for Redis Cluster are told of one master, unless cluster-many-masters is "
+                "set.",
+     .flags = kRedisOnly | kRuntime | kInert, .field = &Config::cluster_one_master},
     {.section = kRedis, .name = "list-max-listpack-size", .alias = "list-max-ziplist-size",
      .type = OptionType::kInteger, .default_value = "-2",
      .meaning = "Items of a list lie together by 128, whatever it says.",

@@ -95,7 +95,7 @@ def clients_are_told_the_address_that_is_announced():
 
 @test
 def every_node_tells_the_same_of_slots_and_leaders():
-    nodes = cluster(partitions=4)
+    nodes = cluster(partitions=4, cluster_many_masters="yes")
     ids = {node_id(each).encode(): each.port for each in nodes}
     with nodes[0].client() as c:
         # Each of them leads something.

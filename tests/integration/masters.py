@@ -62,7 +62,7 @@ def ends(c: Client) -> bool:
 
 @test
 def each_node_has_one_role_whichever_command_tells_it():
-    nodes = cluster(partitions=2, rebalance="no")
+    nodes = cluster(partitions=2, rebalance="no", cluster_many_masters="yes")
     a, b, c = (each.port for each in nodes)
     lead_all(nodes[0], 2)
     await_shards(nodes, {a: {b, c}})
@@ -81,12 +81,11 @@ def a_node_that_is_cut_off_names_the_others_all_the_same():
 
 
 @test
-def with_one_master_keys_and_events_come_once():
-    nodes = cluster(partitions=3, rebalance="no", notify_keyspace_events="E$")
+def with_several_leaders_keys_and_events_come_once():
+    # The stock file of 0.5.0 has that option.
+    nodes = cluster(partitions=3, rebalance="no", notify_keyspace_events="E$", cluster_one_master="no")
+    assert "cluster-one-master 'no' has no effect" in nodes[0].log_text()
     spread_leaders(nodes)
-    await_shards(nodes, {each.port: set() for each in nodes})
-    with nodes[1].client() as c:
-        equal(c("CONFIG", "SET", "cluster-one-master", "yes"), "OK")
     await_shards(nodes, {nodes[0].port: {nodes[1].port, nodes[2].port}})
     equal([raft(each, f"partition_{i}")["role"] for i, each in enumerate(nodes)], ["leader"] * 3)
     # The one master has everything, and so has each other node for an ordinary client.
@@ -101,6 +100,9 @@ def with_one_master_keys_and_events_come_once():
         equal(listener("PING"), [b"pong", b""])
         with each.client() as c:
             equal((c("DBSIZE"), sorted(c("KEYS", "*"))), (30, keys))
+    with nodes[1].client() as c:
+        equal(c("CONFIG", "SET", "cluster-many-masters", "yes"), "OK")
+    await_shards(nodes, {each.port: set() for each in nodes})
 
 
 @test
@@ -158,7 +160,7 @@ def a_removed_node_sends_its_clients_away():
 
 @test
 def only_subscribers_that_follow_masters_lose_a_shard_channel_when_it_moves():
-    nodes = cluster(partitions=2, rebalance="no")
+    nodes = cluster(partitions=2, rebalance="no", cluster_many_masters="yes")
     lead_all(nodes[0], 2)
     await_shards(nodes, {nodes[0].port: {nodes[1].port, nodes[2].port}})
     stays, moves = "b", "a"  # of partitions 0 and 1
@@ -185,7 +187,7 @@ def only_subscribers_that_follow_masters_lose_a_shard_channel_when_it_moves():
 
 @test
 def a_change_of_functions_succeeds_once_at_each_master():
-    nodes = cluster(partitions=3, rebalance="no")
+    nodes = cluster(partitions=3, rebalance="no", cluster_many_masters="yes")
     spread_leaders(nodes)
     masters = [of_library(each, "routes") for each in nodes]
     for c in masters:

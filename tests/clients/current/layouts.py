@@ -36,10 +36,11 @@ def one_leader(size=3) -> list[Server]:
     return nodes
 
 
-def three_leaders() -> list[Server]:
-    nodes = etcd_cluster(partitions=PARTITIONS, cores=1, rebalance="no")
+def three_leaders(many_masters=True) -> list[Server]:
+    options = {"cluster_many_masters": "yes"} if many_masters else {}
+    nodes = etcd_cluster(partitions=PARTITIONS, cores=1, rebalance="no", **options)
     spread_leaders(nodes)
-    await_masters(nodes, 3)
+    await_masters(nodes, 3 if many_masters else 1)
     return nodes
 
 

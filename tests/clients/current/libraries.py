@@ -100,10 +100,7 @@ for library, (_, classes) in PROGRAMS.items():
 
 @test(900)
 def python_redis_py_finds_each_key_once_with_one_master():
-    nodes = layouts.three_leaders()
-    with nodes[0].client() as c:
-        c("CONFIG", "SET", "cluster-one-master", "yes")
-    layouts.await_masters(nodes, 1)
+    nodes = layouts.three_leaders(many_masters=False)
     try_library("python_redis_py", layouts.of_nodes(nodes), ONE_MASTER="yes")
 
 
