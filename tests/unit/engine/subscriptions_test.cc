@@ -6,7 +6,7 @@ namespace holdfast::engine {
 namespace {
 
 TEST_CASE("each kind of subscription is kept by itself, each name once") {
-  Subscriptions mine;
+  Subscriptions mine(/*now_ms=*/0);
   CHECK(mine.empty());
   CHECK(mine.Add(SubscriptionKind::kChannel, "a"));
   CHECK_FALSE(mine.Add(SubscriptionKind::kChannel, "a"));
