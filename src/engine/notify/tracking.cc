@@ -230,8 +230,9 @@ std::vector<std::string> Tracking::KeysWithoutLog(const Client& client, const Co
     // A script may select any database.
     const bool is_script = (one.acl & kAclScripting) != 0;
     const bool lacks_log = is_script ? in_memory != 0 : may_be_there && one.has(kReadonly);
-    // Commands that wait for the changes of a history tell no state.
-    const bool tells_state = one.has(kReadonly) && !one.has(kByItself);
+    // Commands that wait for the changes of a history, which no transaction may have, tell no
+    // state.
+    const bool tells_state = one.has(kReadonly) && !one.has(kNoMulti);
     if (one.names_prefix() ? !(remembers && tells_state) : !lacks_log) return;
     positions.clear();
     if (!FindKeys(one, its_args, &positions)) return;
