@@ -5,6 +5,7 @@
 #include <cmath>
 #include <numbers>
 
+#include "base/check.h"
 #include "base/murmur.h"
 
 namespace holdfast::bloom {
@@ -63,7 +64,7 @@ void Layer::Add(const ItemHash& hash) {
   ++items;
 }
 
-uint64_t Filter::Sum(uint64_t Layer::*field) const {
+uint64_t Filter::Sum(uint64_t Layer::* field) const {
   uint64_t sum = 0;
   for (const Layer& layer : layers) sum += layer.*field;
   return sum;
@@ -187,6 +188,42 @@ bool Filter::Apply(std::string_view edit) {
   const std::optional<Position> at = Locate(offset, in.rest().size());
   if (at.has_value()) std::ranges::copy(in.rest(), &layers[at->layer].bytes[at->offset]);
   return at.has_value();
+}
+
+std::string FilterJournal::InverseOf(std::string_view edit) const {
+  std::string inverse(1, edit[0]);
+  ByteReader in(edit.substr(1));
+  if (edit[0] == kLoadChunk) {
+    uint64_t offset;
+    CHECK(in.ReadVarint(&offset));
+    const Filter::Position at = filter_.Locate(offset, in.rest().size()).value();
+    AppendVarint(&inverse, offset);
+    inverse.append(filter_.layers[at.layer].bytes, at.offset, in.rest().size());
+    return inverse;
+  }
+  const Layer& layer = filter_.layers.back();
+  AppendVarint(&inverse, layer.items);
+  for (std::string_view item; in.ReadLengthPrefixed(&item);) {
+    const ItemHash hash(item);
+    for (uint64_t i = 0; i < layer.hashes; ++i) {
+      const uint64_t bit = layer.BitOf(hash, i);
+      if (!layer.IsSet(bit)) AppendVarint(&inverse, bit);
+    }
+  }
+  return inverse;
+}
+
+void FilterJournal::ApplyInverse(std::string_view inverse) {
+  if (inverse[0] == kLoadChunk) {
+    CHECK(filter_.Apply(inverse));
+    return;
+  }
+  Layer& layer = filter_.layers.back();
+  ByteReader in(inverse.substr(1));
+  CHECK(in.ReadVarint(&layer.items));
+  for (uint64_t bit; in.ReadVarint(&bit);) {
+    layer.bytes[bit / 8] = static_cast<char>(layer.bytes[bit / 8] & ~(1 << bit % 8));
+  }
 }
 
 size_t FilterJournal::MemoryBytes() const {

@@ -8,6 +8,8 @@
 //   base     the header, and the bytes of all layers
 //   edit     kAddItems, and items for the last layer, each after its length(varint); or
 //            kLoadChunk offset(varint) bytes, at that offset in the bytes of all layers
+//   inverse  kAddItems, the last layer's items(varint), and its bits that were clear(varint); or
+//            an edit that loads the old bytes
 //
 // Sizing a layer takes logarithms, so a new layer comes with a new base, never with an edit.
 #pragma once
@@ -65,7 +67,7 @@ struct Filter {
     size_t offset;
   };
 
-  uint64_t Sum(uint64_t Layer::*field) const;
+  uint64_t Sum(uint64_t Layer::* field) const;
   uint64_t ByteCount() const;
   bool Has(const ItemHash& hash) const;
   // Where a range of the bytes of all layers begins; nullopt: it is empty, or not in one layer.
@@ -94,11 +96,13 @@ class FilterJournal final : public data::Journal {
   const Filter& filter() const { return filter_; }
 
   std::string Base() const override { return filter_.Base(); }
+  std::string InverseOf(std::string_view edit) const override;
   size_t MemoryBytes() const override;
 
  private:
   bool SetBase(std::string_view base) override;
   bool ApplyEdit(std::string_view edit) override { return filter_.Apply(edit); }
+  void ApplyInverse(std::string_view inverse) override;
 
   Filter filter_;
 };

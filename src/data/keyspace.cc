@@ -320,11 +320,23 @@ Object* Keyspace::ApplyPut(Database* database, const Effect& effect, Object* exi
 
 void Keyspace::ApplyDelete(Database* database, const Effect& effect, Object* existing) {
   if (existing == nullptr) return;
-  DropDeadline(database, existing);
-  if (existing->elements_position() != kNotInHeap) database->element_expiries.Remove(existing);
-  database->table.Erase({effect.key, effect.hash, effect.slot}, existing);
-  Uncount(database, existing);
+  Detach(database, {effect.key, effect.hash, effect.slot}, existing);
   Discard(existing);
+}
+
+void Keyspace::Detach(Database* database, const HashedKey& key, Object* object) {
+  DropDeadline(database, object);
+  if (object->elements_position() != kNotInHeap) database->element_expiries.Remove(object);
+  database->table.Erase(key, object);
+  Uncount(database, object);
+}
+
+void Keyspace::Attach(Database* database, const Effect& effect, Object* object) {
+  Insert(database, effect, object);
+  SetDeadline(database, object, effect.meta);
+  if (const Collection* const collection = object->collection()) {
+    SetElementExpiry(database, object, collection->Head());
+  }
 }
 
 // Patch and meta effects: the value, or most of it, stays.
@@ -421,7 +433,8 @@ Object* Keyspace::ApplyToCold(Database* database, const Effect& effect, Object* 
   return object;
 }
 
-Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object* existing) {
+Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object* existing,
+                                std::optional<SeeChange> see_change) {
   if (existing != nullptr && existing->cold()) return ApplyToCold(database, effect, existing);
   Object* object = existing;
   const bool is_made = object == nullptr && effect.made != nullptr && *effect.made != nullptr;
@@ -438,14 +451,9 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
   ListObject* const list = ListOf(*object);
   const size_t list_bytes = list == nullptr || is_made ? 0 : list->MemoryBytes();
   if (list != nullptr) list->set_revision(effect.meta.revision);
-  const auto apply = [collection, options = collection_options()](const ElementChange& change) {
-    if (change.expire_at_ms.has_value()) {
-      collection->SetExpiry(change.element, *change.expire_at_ms, options);
-    } else if (change.is_delete) {
-      collection->Delete(change.element);
-    } else {
-      collection->Put(change.element, change.value, options);
-    }
+  const auto apply = [&, options = collection_options()](const ElementChange& change) {
+    if (see_change.has_value()) (*see_change)(change);
+    ApplyChange(collection, change, options);
     return Status::Ok();
   };
   if (!is_made) CHECK(ForEachChange(effect.changes, apply).ok());
@@ -459,7 +467,18 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
 }
 
 void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
-  std::array<std::unique_ptr<Database>, kLogicalDatabases> old = std::move(databases_);
+  Retire(ExchangeDatabases(std::move(map), revision, {}));
+}
+
+void Keyspace::Retire(Databases databases) {
+  if (!options_.retire) return;
+  for (std::unique_ptr<Database>& database : databases) options_.retire(std::move(database));
+}
+
+Keyspace::Databases Keyspace::ExchangeDatabases(DatabaseMap map, uint64_t revision,
+                                                Databases earlier) {
+  Databases old = std::move(earlier);
+  for (std::unique_ptr<Database>& database : databases_) old.push_back(std::move(database));
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) {
     for (auto& database : old) {
       if (database != nullptr && database->physical == map.physical[i]) {
@@ -468,6 +487,7 @@ void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
     }
     if (databases_[i] == nullptr) databases_[i] = NewDatabase(map.physical[i]);
     databases_[i]->in_memory = map.IsInMemory(i);
+    is_divided_ &= databases_[i]->undivided_to == 0;
   }
   map_ = std::move(map);
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) IndexHistories(i, revision);
@@ -475,10 +495,8 @@ void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
   CountUsedDatabases();
   cold_keys_ = 0;
   for (const auto& database : databases_) cold_keys_ += database->Total(&Tally::cold_keys);
-  bool flushed = false;
-  for (auto& database : old) {
-    if (database == nullptr || database->table.size() == 0) continue;
-    flushed = true;
+  std::erase_if(old, [](const auto& one) { return one == nullptr || one->table.size() == 0; });
+  for (const std::unique_ptr<Database>& database : old) {
     // Leases point into the table: take them out before it goes.
     std::vector<Object*> locks;
     for (size_t i = 0; i < leases_.size(); ++i) {
@@ -486,9 +504,9 @@ void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
       if (database->table.Find(Hash(object->key())) == object) locks.push_back(object);
     }
     for (Object* object : locks) DropDeadline(database.get(), object);
-    if (options_.retire) options_.retire(std::move(database));
   }
-  if (flushed) found_dead_records_ = true;
+  if (!old.empty()) found_dead_records_ = true;
+  return old;
 }
 
 void Keyspace::IndexHistories(uint32_t logical, uint64_t revision) {
@@ -563,6 +581,7 @@ void Keyspace::TakeDatabasesInMemory(Keyspace* from) {
     for (std::unique_ptr<Database>& other : from->databases_) {
       if (own->in_memory && other->in_memory && own->physical == other->physical) own.swap(other);
     }
+    is_divided_ &= own->undivided_to == 0;
   }
   DefineIndexes(/*by_command=*/false);
   CountUsedDatabases();

@@ -155,7 +155,7 @@ class Keyspace {
   // Removes all keys of the databases that are in memory only.
   void EmptyDatabasesInMemory();
   // Gives each of them the keys that `from` has under the same physical number. REQUIRES: `from`
-  // has the same slots and seed, and neither indexes nor leases.
+  // has the same slots and seed, and is freed next.
   void TakeDatabasesInMemory(Keyspace* from);
 
   // ---- For children; see data/split/inheritance.h. What `from` keeps for itself stays there.
@@ -240,6 +240,10 @@ class Keyspace {
   Database* DatabaseOfLease(const Object* object) const;
 
  private:
+  friend class UndoLog;
+  using Databases = std::vector<std::unique_ptr<Database>>;
+  using SeeChange = absl::FunctionRef<void(const ElementChange& change)>;
+
   Object* ApplyPut(Database* database, const Effect& effect, Object* existing);
   // Puts a new key into the table, and counts it.
   void Insert(Database* database, const Effect& effect, Object* object);
@@ -250,7 +254,9 @@ class Keyspace {
   void NoteOwn(const Effect& effect);
   void ApplyDelete(Database* database, const Effect& effect, Object* existing);
   Object* ApplyInPlace(Database* database, const Effect& effect, Object* existing);
-  Object* ApplyElements(Database* database, const Effect& effect, Object* existing);
+  // `see_change` hears of each change before the collection gets it.
+  Object* ApplyElements(Database* database, const Effect& effect, Object* existing,
+                        std::optional<SeeChange> see_change = std::nullopt);
   Object* ApplyCopy(Database* database, const Effect& effect, Object* existing);
   // The collection that a copy effect copies; nullptr when there is none of its generation.
   Object* SourceOf(const Effect& effect, Database** database, HashedKey* key) const;
@@ -275,8 +281,16 @@ class Keyspace {
   // It has no expiry time any more. REQUIRES: it is in `expiries`.
   static void RemoveExpiry(Database* database, Object* object);
   void Uncount(Database* database, Object* object);
+  // Takes a key out of the database without freeing it.
+  void Detach(Database* database, const HashedKey& key, Object* object);
+  // Puts it back. The effect has its place and its meta.
+  void Attach(Database* database, const Effect& effect, Object* object);
   // Frees an object that is in no table any more.
   void Discard(Object* object);
+  // SetDatabases, which finds the map's databases also among `earlier`. Returns those with keys
+  // that the map doesn't name.
+  Databases ExchangeDatabases(DatabaseMap map, uint64_t revision, Databases earlier);
+  void Retire(Databases databases);
   // Gives a database the indexes that the map names, and takes the others.
   void IndexHistories(uint32_t logical, uint64_t revision);
   // The same for the search indexes of all databases. `by_command`: see Index::is_new.

@@ -31,9 +31,9 @@ bool NeedsLog(const data::Meta& meta) {
          meta.expire_at_ms < 0;
 }
 
-bool IsFarAboveMaxmemory(const PartitionHost& host) {
+bool IsFarAboveMaxmemory(const PartitionHost& host, const data::UndoLog& undo) {
   const uint64_t limit = host.config().maxmemory_bytes;
-  return limit != 0 && host.UsedMemory() / 2 > limit;
+  return limit != 0 && (host.UsedMemory() + undo.held_bytes()) / 2 > limit;
 }
 
 }  // namespace
@@ -364,8 +364,8 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   if (!logs && NeedsLog(effect->meta)) throw Failure{kNotInMemory};
   // No key is evicted while a request runs. Small ones pass, whatever has filled the memory.
   constexpr size_t kSmallGrowthBytes = size_t{1} << 20;
-  if (!logs && partition_->unlogged_.growth() > kSmallGrowthBytes && !caller.from_source &&
-      IsFarAboveMaxmemory(*partition_->host())) {
+  if (!logs && partition_->unlogged_.added_bytes() > kSmallGrowthBytes && !caller.from_source &&
+      IsFarAboveMaxmemory(*partition_->host(), partition_->unlogged_)) {
     throw Failure{kFarAboveMaxmemory};
   }
   if (!key->database->histories.empty()) CheckHistory(*effect, *key);

@@ -45,6 +45,7 @@
 #include "data/keyspace.h"
 #include "data/objects/stream_id.h"
 #include "data/split/repartition.h"
+#include "data/undo_log.h"
 #include "partition/commit_listener.h"
 #include "partition/context.h"
 #include "partition/exec_result.h"
@@ -60,7 +61,6 @@
 #include "partition/memory/cold_values.h"
 #include "partition/memory/eviction.h"
 #include "partition/memory/handover.h"
-#include "partition/memory/unlogged_keys.h"
 #include "partition/open_batch.h"
 #include "partition/outcome.h"
 #include "partition/partition_host.h"
@@ -462,7 +462,7 @@ class Partition : public replica::StateMachine {
               const std::shared_ptr<std::string>* buffer = nullptr);
   // Whether the request that runs may change so much more, and no more than `most` bytes in all.
   bool HasRoom(const data::Effect& effect, uint64_t most) const {
-    const uint64_t unlogged = unlogged_.bytes() + unlogged_.growth();
+    const uint64_t unlogged = unlogged_.added_bytes();
     return batch_.HasRoom(effect, begin_.effects, most - std::min(most, unlogged));
   }
   // Whether there are changes that are neither proposed nor answered.
@@ -485,10 +485,10 @@ class Partition : public replica::StateMachine {
                              const data::Author& author);
   // The request is over. True: it has changed keys in memory, and waits for no entry of its own.
   bool EndUnlogged(const Outcome& outcome);
-  // Deletes the keys in memory that the request has changed.
+  // Takes back what the request has changed in databases in memory.
   void UndoUnlogged();
-  // The leader is about to lose all their keys.
-  void LoseDatabasesInMemory();
+  // The changes so far won't be taken back.
+  void KeepUnlogged() { unlogged_.Clear(keyspace_.get()); }
 
   // ---- partition_commit.cc
   void Commit(uint64_t commit_index, uint64_t last);
@@ -559,7 +559,7 @@ class Partition : public replica::StateMachine {
   Memory memory_ = Memory::kWhole;
   txn::WatchTable watches_;
   bool has_leader_state_ = false;  // a child has its parents' leader state, and waits to be elected
-  UnloggedKeys unlogged_;
+  data::UndoLog unlogged_;         // what the present request has changed in databases in memory
   std::atomic<uint32_t> databases_in_memory_{keyspace_->map().in_memory};
 
   // The log.

@@ -75,10 +75,11 @@ int64_t Partition::Tick() {
     waits_.EndOverdueRequests();
     return waits_.blocked().next_deadline_ms();
   }
-  unlogged_.Clear();  // what has expired or was evicted between requests
+  KeepUnlogged();  // what has expired or was evicted between requests
   histories_.EndTransaction();
   histories_.GiveUpDue();
   if (host_->ActiveExpireEnabled() && expirer_.MayExpire()) more |= expirer_.ExpireKeys();
+  KeepUnlogged();
   more |= values_.ExpireAwaitedElements();
   if (runs_.suspended() || !ready()) return now_ms + 1;  // by a request that has waited for that
   expirer_.ExpireLeases();

@@ -187,7 +187,11 @@ void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
   // A watched key is modified when it was there before or is there afterwards.
   TouchWatched(affected, effect.meta.revision, now_ms);
   Append(effect, {});
-  keyspace_->Apply(effect, nullptr);
+  if (keyspace_->map().in_memory != 0) {
+    unlogged_.Apply(keyspace_.get(), effect, nullptr);
+  } else {
+    keyspace_->Apply(effect, nullptr);
+  }
   histories_.ForgetDropped();
   moments_.NoteChangeOfAll();
   all_touched_ = open_index_;
@@ -220,13 +224,13 @@ void Partition::NoteBegin() {
   // What runs beside a suspended script changes nothing (SCRIPT KILL), and isn't a part of it.
   if (runs_.holds_batch()) return;
   begin_ = {batch_.end(), key_events_.open(), revisions_->last()};
-  unlogged_.Clear();
+  KeepUnlogged();
   histories_.EndTransaction();
 }
 
 RequestBegin Partition::BeginHere() {
   if (!runs_.holds_batch()) {
-    unlogged_.Clear();
+    KeepUnlogged();
     histories_.EndTransaction();
   }
   return {batch_.BeginPart(), key_events_.open(), revisions_->last()};

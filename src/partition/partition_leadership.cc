@@ -173,7 +173,7 @@ void Partition::ForgetUncommitted() {
   // Finds the keys in proposed_ and batch_, so these are cleared only after it.
   RebuildRequest request = UncommittedKeys();
   batch_.Clear();
-  unlogged_.Clear();
+  KeepUnlogged();
   histories_.ForgetUncommitted();
   notes_.ForgetAfter(applied_index_);
   handover_.DropCopy();
@@ -221,7 +221,7 @@ RebuildRequest Partition::UncommittedKeys() const {
 void Partition::TakeRebuilt(Rebuilt* rebuilt) {
   CHECK(memory_ == Memory::kReadAgain);
   if (rebuilt->keyspace != nullptr) {
-    if (leadership_.leads()) LoseDatabasesInMemory();
+    if (leadership_.leads()) rebuilt->keyspace->TakeDatabasesInMemory(keyspace_.get());
     handover_.DropCopy();
     keyspace_.swap(rebuilt->keyspace);
     // A request was undone. Leases of shared locks don't run in a keyspace that was just loaded.

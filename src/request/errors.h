@@ -20,8 +20,8 @@ inline constexpr std::string_view kInternalError =
     "ERR internal error: this command met a fault of the server, and has changed nothing. The "
     "server's log says which; please report it";
 inline constexpr std::string_view kFarAboveMaxmemory =
-    "OOM the request would take twice as much memory as 'maxmemory' allows, and was rolled "
-    "back, which deletes the keys in memory that it had changed: do it in several steps";
+    "OOM the request would take twice as much memory as 'maxmemory' allows, and has changed "
+    "nothing: do it in several steps";
 inline constexpr std::string_view kQueueAboveMaxmemory =
     "OOM the queued commands of this transaction take more memory than 'maxmemory': send them in "
     "several transactions";
@@ -97,9 +97,6 @@ inline constexpr std::string_view kOnceOnKeys =
 inline constexpr std::string_view kNotInMemory =
     "ERR this database is in memory only, and a failover empties it: locks, sessions, sequences, "
     "FENCE and ONCE need one on disk. SELECT another one, or send FLUSHDB DISK";
-inline constexpr std::string_view kLostKeysInMemory =
-    "TRYAGAIN the script had to start over for a key that it didn't declare, which deletes the "
-    "keys that it had changed in a database in memory; nothing else was applied";
 inline constexpr std::string_view kSessionUnknown =
     "TRYAGAIN the partition of the lock's session didn't say in time how long that lasts; nothing "
     "was applied";

@@ -54,7 +54,7 @@ def wait_blocked(nodes: list[Server], count: int) -> None:
     wait_for(f"{count} wait", blocked)
 
 
-def random_command(declares_keys=False) -> tuple:
+def random_command() -> tuple:
     """On few keys, mostly of the right type."""
 
     def key(kind: str) -> str:
@@ -63,7 +63,6 @@ def random_command(declares_keys=False) -> tuple:
     s, t, l, m, e, f, h, z, y, x = (key(kind) for kind in "sslleehzzx")  # noqa: E741
     word, number = random.choice("abcdefgh"), random.randrange(20)
     kind = random.choice("slehzx")
-    declared = [s, f"{{{B}}}l", f"{{{C}}}l"] if declares_keys else [s]
     return random.choice(
         [
             ("MSET", s, number, t, word), ("MSETNX", s, 1, t, 2), ("MGET", s, t, l), ("APPEND", s, word), ("INCR", s),
@@ -78,7 +77,7 @@ def random_command(declares_keys=False) -> tuple:
             ("RENAME", key(kind), key(kind)), ("COPY", key(kind), key(kind), "REPLACE"), ("COPY", s, t, "DB", 1), ("MOVE", l, 1),
             ("DEL", key(kind), key(kind)), ("EXISTS", s, l, h), ("PEXPIREAT", key(kind), 4_000_000_000_000 + number),
             ("PERSIST", key(kind)), ("TYPE", key(kind)),
-            ("EVAL", f"return redis.call('rpush', '{{{B}}}l', redis.call('llen', '{{{C}}}l'))", len(declared), *declared),
+            ("EVAL", f"return redis.call('rpush', '{{{B}}}l', redis.call('llen', '{{{C}}}l'))", 1, s),
         ]
     )  # fmt: skip
 

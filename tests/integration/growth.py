@@ -217,7 +217,7 @@ def a_transaction_in_memory_ends_at_twice_maxmemory():
             script = "for i = 1, 200 do redis.call('SETRANGE', '{a}' .. i, 1000000, 'x') end"
             assert "twice as much" in c.error("EVAL", script, 1, "{a}")
             has_grown_less(server, before_kb, 100)
-            assert set(c("KEYS", "*")) <= {b"source"}
+            equal(c("KEYS", "*"), [b"source"])
             # Only what it keeps counts.
             equal(c("EVAL", "for i = 1, 100 do redis.call('SET', KEYS[1], ARGV[1]) end", 1, "k", "x" * 1_000_000), None)
             equal(executed(c, [("SETRANGE", f"k{i}", 1_000_000, "x") for i in range(15)]), [1_000_001] * 15)

@@ -165,7 +165,7 @@ def keys_move_between_memory_and_disk():
 
 
 @test
-def a_request_that_is_taken_back_loses_the_keys_that_it_has_changed():
+def a_request_that_is_taken_back_keeps_the_keys_that_it_has_changed():
     script = """redis.call('SET', KEYS[1], 'half')
         redis.call('SELECT', 0)
         if ARGV[1] == 'both' then redis.call('SET', KEYS[2], 'half') end
@@ -178,18 +178,18 @@ def a_request_that_is_taken_back_loses_the_keys_that_it_has_changed():
                 c("MSET", a, "before", "other", "before")
                 disk("SET", b, "before")
                 assert "request-changes-limit" in c.error("EVAL", script, 2, a, b, changes)
-                equal((c("MGET", a, "other"), disk("GET", b)), ([None, b"before"], b"before"))
+                equal((c("MGET", a, "other"), disk("GET", b)), ([b"before", b"before"], b"before"))
 
 
 @test
 def a_rename_that_is_taken_back_leaves_no_key_without_its_elements():
     with make_cache(Server(partitions=1, cores=1, request_changes_limit="1mb")) as c:
         # With some of these the limit is reached between the two halves of RENAME.
-        for used in range(2**20 - 400, 2**20 - 300, 4):
+        for used in range(2**20 - 900, 2**20 - 300, 12):
             c("FLUSHDB")
             c("SADD", "a", *range(3000))
             c.pipeline([("MULTI",), ("SET", "p" * (used // 2), 1), ("SET", "q" * (used // 2), 1), ("RENAME", "a", "b"), ("EXEC",)])
-            assert c("SCARD", "a") in (0, 3000)
+            equal(sorted([c("SCARD", "a"), c("SCARD", "b")]), [0, 3000])
 
 
 @test
@@ -404,10 +404,10 @@ def transactions_over_memory_and_disk_are_seen_whole():
 
 
 @test
-def a_script_that_starts_over_doesnt_go_on_without_its_keys():
+def a_script_that_starts_over_finds_its_keys_as_they_were():
     server = Server(partitions=2, cores=1, busy_reply_threshold=600_000)
     a, b = key_of(0, 2), key_of(1, 2)
-    script = """redis.call('SADD', KEYS[1], 5) for i = 1, 2e7 do end
+    script = """redis.call('SADD', KEYS[1], redis.call('SCARD', KEYS[1]) + 1) for i = 1, 2e7 do end
         redis.call('GET', '{' .. ARGV[1] .. '}x') return redis.call('SCARD', KEYS[1]) -- """
     with make_cache(server) as c, cache_of(server) as other:
         requests = {c: ("EVAL", script + a, 1, a, b), other: ("EVAL", script + b, 1, b, a)}
@@ -415,10 +415,7 @@ def a_script_that_starts_over_doesnt_go_on_without_its_keys():
             c("SADD", key, 1, 2, 3, 4)
         for client, request in requests.items():
             client.send(*request)
-        replies = {client: client.read() for client in requests}
-        (failed,) = [client for client, reply in replies.items() if reply != 5]
-        assert str(replies[failed]).startswith("TRYAGAIN the script had to start over"), replies
-        equal(failed(*requests[failed]), 1)
+        equal([client.read() for client in requests], [5, 5])
 
 
 @test

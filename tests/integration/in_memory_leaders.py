@@ -24,8 +24,7 @@ def commands_over_several_leaders_move_none_and_transfers_lose_no_key():
     nodes, alone = apart(**PATIENT), in_memory(Server(partitions=1))
     c = in_memory(nodes[0])
     for _ in range(scaled(100)):
-        # With undeclared keys, a transaction that has changed keys in memory may fail: docs/guarantees.md.
-        requests = [random_command(), *multi(random_command(), *(random_command(declares_keys=True) for _ in range(2))), random_command()]
+        requests = [random_command(), *multi(*(random_command() for _ in range(3))), random_command()]
         equal(repr(c.pipeline(requests)), repr(alone.pipeline(requests)), str(requests))
     assert are_apart(nodes)
     for _ in range(3):
@@ -34,14 +33,12 @@ def commands_over_several_leaders_move_none_and_transfers_lose_no_key():
 
 
 @test
-def a_transaction_that_starts_over_says_that_it_lost_its_changed_keys():
+def a_transaction_that_starts_over_finds_its_keys_as_they_were():
     c = in_memory(apart(**PATIENT)[0])
     c("MSET", A, 5, B, 5)
     requests = multi(("INCR", A), ("EVAL", f"return redis.call('incr', '{B}')", 1, A))
-    reply = c.pipeline(requests)[-1]
-    assert "TRYAGAIN the script had to start over" in str(reply), reply
-    equal(c("MGET", A, B), [None, b"5"])
-    equal(c.pipeline(requests)[-1], [1, 6])
+    equal(c.pipeline(requests)[-1], [6, 6])
+    equal(c("MGET", A, B), [b"6", b"6"])
 
 
 @test

@@ -134,21 +134,27 @@ void ElementChanges::Put(std::string_view element, std::string_view value) {
   // Two lengths and a kind: a short item of a list needs no memory of its own.
   const size_t bytes = element.size() + value.size();
   if (bytes_.empty() && bytes + 3 > bytes_.capacity()) Reserve(1, bytes);
-  bytes_.push_back('+');
-  AppendLengthPrefixed(&bytes_, element);
-  AppendLengthPrefixed(&bytes_, value);
+  AppendChange(&bytes_, {.element = element, .value = value});
 }
 
 void ElementChanges::SetExpiry(std::string_view element, int64_t at_ms) {
-  CHECK(at_ms >= 0);
-  bytes_.push_back('t');
-  AppendLengthPrefixed(&bytes_, element);
-  AppendVarint(&bytes_, static_cast<uint64_t>(at_ms));
+  AppendChange(&bytes_, {.element = element, .value = {}, .expire_at_ms = at_ms});
 }
 
 void ElementChanges::Delete(std::string_view element) {
-  bytes_.push_back('-');
-  AppendLengthPrefixed(&bytes_, element);
+  AppendChange(&bytes_, {.is_delete = true, .element = element, .value = {}});
+}
+
+void AppendChange(std::string* changes, const ElementChange& change) {
+  const bool sets_expiry = change.expire_at_ms.has_value();
+  changes->push_back(sets_expiry ? 't' : change.is_delete ? '-' : '+');
+  AppendLengthPrefixed(changes, change.element);
+  if (sets_expiry) {
+    CHECK(*change.expire_at_ms >= 0);
+    AppendVarint(changes, static_cast<uint64_t>(*change.expire_at_ms));
+  } else if (!change.is_delete) {
+    AppendLengthPrefixed(changes, change.value);
+  }
 }
 
 Status ForEachChange(std::string_view changes,

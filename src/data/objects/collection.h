@@ -138,6 +138,18 @@ struct ElementChange {
   std::string_view value;
   std::optional<int64_t> expire_at_ms = {};  // set: this is all that changes
 };
+// Appends the change as ElementChanges has it.
+void AppendChange(std::string* changes, const ElementChange& change);
+inline void ApplyChange(Collection* collection, const ElementChange& change,
+                        const CollectionOptions& options) {
+  if (change.expire_at_ms.has_value()) {
+    collection->SetExpiry(change.element, *change.expire_at_ms, options);
+  } else if (change.is_delete) {
+    collection->Delete(change.element);
+  } else {
+    collection->Put(change.element, change.value, options);
+  }
+}
 // Calls `visit` for each change, in order, until it fails. Corruption when they can't be read.
 Status ForEachChange(std::string_view changes,
                      absl::FunctionRef<Status(const ElementChange&)> visit);

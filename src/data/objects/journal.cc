@@ -41,6 +41,23 @@ bool DecodeJournalElement(std::string_view element, uint32_t* number) {
   return true;
 }
 
+bool HasJournalBase(std::string_view changes) {
+  const std::string base = JournalElement(0);
+  bool has_base = false;
+  const auto look = [&base, &has_base](const ElementChange& change) {
+    has_base |= change.element == base;
+    return Status::Ok();
+  };
+  CHECK(ForEachChange(changes, look).ok());
+  return has_base;
+}
+
+void Journal::Retract(std::string_view inverse) {
+  CHECK(edits_ > 0 && state_ == State::kWhole);
+  --edits_;
+  if (!inverse.empty()) ApplyInverse(inverse);
+}
+
 uint64_t Journal::records() const { return 1 + edits_ + MemoryBytes() / kEditWeight; }
 
 std::string Journal::Head() const {

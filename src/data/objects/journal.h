@@ -33,11 +33,18 @@ struct JournalHead {
 };
 
 [[nodiscard]] bool DecodeJournalElement(std::string_view element, uint32_t* number);
+// Whether the changes of an effect have a base, and so need nothing of the present value.
+bool HasJournalBase(std::string_view changes);
 
 class Journal : public Collection {
  public:
   // The present value as a base.
   virtual std::string Base() const = 0;
+  // What Retract needs to take back this edit, if that comes next. It is never stored, and about as
+  // long as what the edit changes. REQUIRES: the edit fits, and isn't empty.
+  virtual std::string InverseOf(std::string_view edit) const = 0;
+  // Takes back the last edit. An empty inverse leaves the value as it is.
+  void Retract(std::string_view inverse);
 
   uint64_t size() const final { return 1; }
   // A large base counts as many, so that it is renamed, copied and freed like a large collection.
@@ -62,6 +69,7 @@ class Journal : public Collection {
   virtual bool SetBase(std::string_view base) = 0;
   // REQUIRES: a base was set.
   virtual bool ApplyEdit(std::string_view edit) = 0;
+  virtual void ApplyInverse(std::string_view inverse) = 0;
 
   enum class State : uint8_t { kWithoutBase, kWhole, kDamaged };
   uint64_t weight_ = 0;

@@ -352,12 +352,13 @@ bool ListObject::TryJoin(Runs::const_iterator at) {
   return true;
 }
 
-bool ListObject::Contains(std::string_view element) const {
+std::optional<std::string_view> ListObject::Find(std::string_view element) const {
   int64_t position;
-  if (!DecodePosition(element, &position) || runs_.empty()) return false;
+  if (!DecodePosition(element, &position) || runs_.empty()) return std::nullopt;
   const Run& run = **RunOf(position);
   const Packed packed = Seek(run, position);
-  return packed.begin < run.bytes.size() && packed.item.position == position;
+  if (packed.begin == run.bytes.size() || packed.item.position != position) return std::nullopt;
+  return packed.item.value;
 }
 
 void ListObject::ForEach(

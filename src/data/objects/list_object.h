@@ -20,6 +20,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "data/objects/collection.h"
@@ -46,10 +47,12 @@ class ListObject final : public Collection {
   void Put(std::string_view element, std::string_view value,
            const CollectionOptions& options) override;
   bool Delete(std::string_view element) override;
-  bool Contains(std::string_view element) const override;
+  bool Contains(std::string_view element) const override { return Find(element).has_value(); }
   void ForEach(const std::function<void(std::string_view element, std::string_view value)>& visit)
       const override;
 
+  // The value of an item that is in memory, or nothing. Valid until the next change.
+  std::optional<std::string_view> Find(std::string_view element) const;
   // The positions of its ends, in O(1). REQUIRES: size() > 0, and HasEnds(1).
   int64_t FirstPosition() const { return (*runs_.begin())->first; }
   int64_t LastPosition() const { return (*runs_.rbegin())->last; }

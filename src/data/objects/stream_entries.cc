@@ -129,13 +129,15 @@ size_t StreamEntries::NodeOf(StreamId id) const {
 }
 
 bool StreamEntries::BeginsNode(size_t bytes) const {
-  if (nodes_.empty()) return true;
-  const Node& last = *nodes_.back();
+  return nodes_.empty() || IsFull(*nodes_.back(), bytes);
+}
+
+bool StreamEntries::IsFull(const Node& node, size_t added_bytes) const {
   uint64_t max_bytes = limits_->stream_bytes.load(std::memory_order_relaxed);
   if (max_bytes == 0 || max_bytes > kMaxNodeBytes) max_bytes = kMaxNodeBytes;
   const uint64_t max_entries = limits_->stream_entries.load(std::memory_order_relaxed);
-  return last.names.size() + last.bytes.size() + bytes >= max_bytes ||
-         (max_entries > 0 && last.live() + last.erased >= max_entries);
+  return node.names.size() + node.bytes.size() + added_bytes >= max_bytes ||
+         (max_entries > 0 && node.live() + node.erased >= max_entries);
 }
 
 void StreamEntries::Put(StreamId id, std::string_view encoded) {
@@ -145,7 +147,7 @@ void StreamEntries::Put(StreamId id, std::string_view encoded) {
     Append(id, fields, encoded.size());
   } else {
     Erase(id);
-    Insert(id, fields);
+    Insert(id, fields, encoded.size());
   }
   ++size_;
 }
@@ -166,11 +168,17 @@ void StreamEntries::Append(StreamId id, const std::vector<std::string_view>& fie
   node_bytes_ += node->MemoryBytes();
 }
 
-// Not at the end, which no command does: what follows in the node makes room by moving to another.
-void StreamEntries::Insert(StreamId id, const std::vector<std::string_view>& fields) {
+// Not at the end, as in a rollback: what follows in the node makes room by moving to another.
+void StreamEntries::Insert(StreamId id, const std::vector<std::string_view>& fields, size_t bytes) {
+  const size_t place = NodeOf(id);
+  if (place < nodes_.size() && nodes_[place]->LastId() < id && !IsFull(*nodes_[place], bytes)) {
+    node_bytes_ -= nodes_[place]->MemoryBytes();
+    nodes_[place]->Append(id, fields);
+    node_bytes_ += nodes_[place]->MemoryBytes();
+    return;
+  }
   auto fresh = std::make_unique<Node>();
   fresh->Append(id, fields);
-  const size_t place = NodeOf(id);
   if (place == nodes_.size()) {  // also when there is none
     node_bytes_ += fresh->MemoryBytes();
     nodes_.push_front(std::move(fresh));

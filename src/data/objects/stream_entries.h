@@ -90,7 +90,8 @@ class StreamEntries {
   // The last node that begins at or before the id; nodes_.size() when there is none.
   size_t NodeOf(StreamId id) const;
   void Append(StreamId id, const std::vector<std::string_view>& fields, size_t bytes);
-  void Insert(StreamId id, const std::vector<std::string_view>& fields);
+  void Insert(StreamId id, const std::vector<std::string_view>& fields, size_t bytes);
+  bool IsFull(const Node& node, size_t added_bytes) const;
 
   const EncodingLimits* limits_;
   std::deque<std::unique_ptr<Node>> nodes_;  // none is empty

@@ -18,6 +18,18 @@ constexpr size_t kGroupBytes =
 constexpr size_t kConsumerBytes =
     sizeof(StreamConsumer) + sizeof(decltype(StreamGroup::consumers)::value_type) + kMapNode;
 
+std::string EncodeFieldsOf(const StreamEntry& entry) {
+  std::string value;
+  for (size_t i = 0; i < entry.fields.size(); i += 2) {
+    AppendStreamField(&value, entry.fields[i], entry.fields[i + 1]);
+  }
+  return value;
+}
+
+std::string EncodePendingOf(const StreamPending& pending) {
+  return EncodeStreamPending({pending.delivered_ms, pending.deliveries, pending.consumer->name});
+}
+
 }  // namespace
 
 int64_t EntriesUpTo(const StreamHead& head, StreamId first_id, StreamId id) {
@@ -198,7 +210,8 @@ bool StreamObject::Delete(std::string_view bytes) {
     case StreamKind::kPending:
       return DeletePending(element);
     case StreamKind::kSettings:
-      return false;  // they stay as long as the stream
+      // Only a rollback deletes them, and the requests with them.
+      return std::exchange(requests_, nullptr) != nullptr;
     case StreamKind::kRequest:
       return requests_ != nullptr && requests_->Delete(element.request);
   }
@@ -261,15 +274,38 @@ bool StreamObject::Contains(std::string_view bytes) const {
   return element.kind == StreamKind::kGroup || group->pending.contains(element.id);
 }
 
+std::optional<std::string> StreamObject::Value(std::string_view bytes) const {
+  if (!Contains(bytes)) return std::nullopt;
+  StreamElement element;
+  CHECK(DecodeStreamElement(bytes, &element));
+  const StreamGroup* const group = Find(element.group);
+  std::string value;
+  switch (element.kind) {
+    case StreamKind::kEntry:
+      entries_.Walk(element.id, element.id, false, [&value](const StreamEntry& entry) {
+        value = EncodeFieldsOf(entry);
+        return false;
+      });
+      break;
+    case StreamKind::kGroup:
+      return EncodeStreamGroup({group->last_id, group->entries_read});
+    case StreamKind::kConsumer:
+      return EncodeStreamConsumer(group->consumers.find(element.consumer)->second->times);
+    case StreamKind::kPending:
+      return EncodePendingOf(group->pending.at(element.id));
+    case StreamKind::kSettings:
+      return EncodeStreamSettings(requests_->settings);
+    case StreamKind::kRequest:
+      requests_->Find(element.request)->AppendTo(&value);
+      break;
+  }
+  return value;
+}
+
 void StreamObject::ForEach(
     const std::function<void(std::string_view element, std::string_view value)>& visit) const {
-  std::string value;
   entries_.Walk({}, StreamId::Max(), false, [&](const StreamEntry& entry) {
-    value.clear();
-    for (size_t i = 0; i < entry.fields.size(); i += 2) {
-      AppendStreamField(&value, entry.fields[i], entry.fields[i + 1]);
-    }
-    visit(EncodeStreamElement({StreamKind::kEntry, entry.id, {}, {}}), value);
+    visit(EncodeStreamElement({StreamKind::kEntry, entry.id, {}, {}}), EncodeFieldsOf(entry));
     return true;
   });
   for (const auto& [name, group] : groups_) {
@@ -280,9 +316,7 @@ void StreamObject::ForEach(
             EncodeStreamConsumer(consumer->times));
     }
     for (const auto& [id, pending] : group->pending) {
-      visit(
-          EncodeStreamElement({StreamKind::kPending, id, name, {}}),
-          EncodeStreamPending({pending.delivered_ms, pending.deliveries, pending.consumer->name}));
+      visit(EncodeStreamElement({StreamKind::kPending, id, name, {}}), EncodePendingOf(pending));
     }
   }
   if (requests_ == nullptr) return;

@@ -86,6 +86,8 @@ class StreamObject final : public Collection {
   void ForEach(const std::function<void(std::string_view element, std::string_view value)>& visit)
       const override;
 
+  // The value of an element's record; nothing when there is none.
+  std::optional<std::string> Value(std::string_view element) const;
   const StreamHead& head() const { return head_; }
   const StreamEntries& entries() const { return entries_; }
   const Groups& groups() const { return groups_; }

@@ -119,15 +119,14 @@ void Operation::ForgetPartitions() {
 }
 
 // Where partitions have to be copied for it, a script gets only those that it has used so far. If
-// it goes beyond them it is undone (LongRuns::ReachAll). That would delete its keys in a database
-// in memory, and its own writes would have broken its watches.
+// it goes beyond them it is undone (LongRuns::ReachAll). Its own writes would then have broken its
+// watches.
 void Operation::NeedOneNode(std::vector<uint32_t> needed) {
   needs_one_node_ = true;
   retry.RenewDeadline();
   const auto serves = [this](uint32_t id) { return host_.map().Serves(id); };
   if (!std::ranges::all_of(partition_ids_, serves) || Family() == 0) return;
-  const bool may_undo =
-      request.watched.empty() && std::ranges::none_of(partitions_, &Partition::databases_in_memory);
+  const bool may_undo = request.watched.empty();
   const auto may_use_others = [&](const PeerCommand& one) {
     const Args args = one.args.args();
     return RunsScript(*one.command) ? !may_undo || host_.wide_scripts().Has(args[1])

@@ -37,8 +37,12 @@ class Document final : public data::Journal {
   size_t MemoryBytes() const override;
   bool SetBase(std::string_view base) override;
   bool ApplyEdit(std::string_view bytes) override;
+  std::string InverseOf(std::string_view bytes) const override;
 
  private:
+  void ApplyInverse(std::string_view inverse) override;
+  bool Apply(Edit edit);
+
   Content content_;
 };
 

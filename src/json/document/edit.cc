@@ -23,12 +23,16 @@ bool EditChild(std::string* text, std::string_view container, Children child, co
       Splice(text, child.value().data(), end, edit.text);
       return true;
     case Edit::Kind::kInsert:
-      if (!child.name().empty()) return false;
+    case Edit::Kind::kPutBefore:
+      if (child.name().empty() != (edit.kind == Edit::Kind::kInsert)) return false;
       Splice(text, begin, begin, std::string(edit.text) + ",");
       return true;
     case Edit::Kind::kAppend:
       if (child.value()[0] != '"') return false;
       Splice(text, end - 1, end - 1, Inside(edit.text));
+      return true;
+    case Edit::Kind::kCut:
+      Splice(text, end - 1 - edit.count, end - 1, {});
       return true;
     case Edit::Kind::kRemove:
       for (uint64_t i = 1; i < edit.count; ++i) {
@@ -113,7 +117,7 @@ bool Edit::Decode(std::string_view bytes) {
   }
   kind = static_cast<Kind>(byte);
   text = in.rest();
-  return count > 0 && (kind == Kind::kRemove || count <= text.size());
+  return count > 0 && (kind == Kind::kRemove || kind == Kind::kCut || count <= text.size());
 }
 
 bool EditText(std::string* text, bool is_single, Step first, Edit edit) {

@@ -41,10 +41,13 @@ struct Edit {
     kInsert = 'i',  // `count` items, with commas between them, go before the item, or at the end
     kRemove = 'r',  // the child goes, or from it on `count` items at an end of their array
     kAppend = 'a',  // `text` is a string, whose characters extend that string
+    // Only inverses have these, which are never stored.
+    kPutBefore = 'b',  // `text` is a member with its name, which goes before that member
+    kCut = 'c',        // the string loses its last `count` bytes
   };
 
   Kind kind = Kind::kSet;
-  std::string_view location = {};  // the root only with kAppend
+  std::string_view location = {};  // the root only with kAppend and kCut
   std::string_view text = {};
   uint64_t count = 1;
 

@@ -155,6 +155,23 @@ bool Node::ForEach(Value::Visit visit, size_t first) const {
 
 // ---- Changing
 
+std::string_view Node::NameAfter(Step step) const {
+  const Run* const run = Find(&step);
+  Children child = run->children();
+  if (step.Seek(&child) && child.Next()) return child.name();
+  const size_t next = PositionOfRun(run) + 1;
+  if (next == runs_.size()) return {};
+  Children first = runs_[next]->children();
+  return first.Next() ? first.name() : std::string_view();
+}
+
+// From the end, where most containers grow.
+size_t Node::PositionOfRun(const Run* run) const {
+  const auto found = std::find_if(runs_.rbegin(), runs_.rend(),
+                                  [run](const auto& one) { return one.get() == run; });
+  return static_cast<size_t>(runs_.rend() - found) - 1;
+}
+
 bool Node::Apply(Edit edit) {
   Step step;
   if (!step.TakeFrom(&edit.location) || step.name.empty() == is_object_) return false;
@@ -167,6 +184,7 @@ bool Node::Apply(Edit edit) {
   if (found == nullptr) return is_last && is_object_ && Add(step, edit);
   Run* const run = Unshare(found);
   if (is_last && edit.kind == Edit::Kind::kRemove) return RemoveMember(run, step, edit);
+  if (is_last && edit.kind == Edit::Kind::kPutBefore) return AddBefore(run, step, edit);
   return EditRun(run, step, edit, 0) && Settle(run);
 }
 
@@ -177,9 +195,7 @@ bool Node::Add(Step step, const Edit& edit) {
   if (position > 0 && !runs_[position - 1]->is_closed()) {
     --position;
   } else if (position == runs_.size() || runs_[position]->is_closed()) {
-    Runs empty;
-    empty.emplace_back(std::make_shared<Run>())->text = is_object_ ? "{}" : "[]";
-    ReplaceRuns(position, 0, std::move(empty));
+    InsertEmptyRun(position);
   }
   Run* const run = Unshare(runs_[position].get());
   const auto added = static_cast<ptrdiff_t>(edit.count);
@@ -188,6 +204,26 @@ bool Node::Add(Step step, const Edit& edit) {
   if (is_object_) names_.emplace(HashOfName(step.name), run);
   ShiftEnds(position, added);
   return Settle(run);
+}
+
+bool Node::AddBefore(Run* run, Step step, Edit edit) {
+  const std::string_view name = edit.text.substr(0, SkipString(edit.text, 0));
+  if (run->is_closed()) {
+    const size_t position = PositionOfRun(run);
+    InsertEmptyRun(position);
+    run = runs_[position].get();
+    step = {.name = name};
+    edit = {.kind = Edit::Kind::kSet, .text = edit.text.substr(name.size() + 1)};
+  }
+  if (!EditRun(run, step, edit, 1)) return false;
+  names_.emplace(HashOfName(name), run);
+  return Settle(run);
+}
+
+void Node::InsertEmptyRun(size_t position) {
+  Runs empty;
+  empty.emplace_back(std::make_shared<Run>())->text = is_object_ ? "{}" : "[]";
+  ReplaceRuns(position, 0, std::move(empty));
 }
 
 // In three rounds at most: the end of a run, whole runs, the beginning of a run.
@@ -252,10 +288,7 @@ bool Node::Settle(Run* run) {
     if (run->count == 1 && child.Next() && !IsLargeContainer(child.value())) return true;
     if (!Builder(run->text).Cut(&pieces)) return false;
   }
-  // From the end, where most containers grow.
-  const auto found = std::find_if(runs_.rbegin(), runs_.rend(),
-                                  [run](const auto& one) { return one.get() == run; });
-  ReplaceRuns(static_cast<size_t>(runs_.rend() - found) - 1, 1, std::move(pieces));
+  ReplaceRuns(PositionOfRun(run), 1, std::move(pieces));
   return true;
 }
 

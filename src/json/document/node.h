@@ -57,6 +57,7 @@ class Node {
   size_t MemoryBytes() const;
   void AppendTo(std::string* out) const;
   std::optional<Value> Child(Step step) const;
+  std::string_view NameAfter(Step step) const;
   bool ForEach(Value::Visit visit, size_t first) const;
 
   // The location begins at this node. False when the edit doesn't fit.
@@ -79,10 +80,13 @@ class Node {
   // Of an array: the index of a run's first item, and the position of the run that has an item.
   size_t BeginOf(size_t position) const { return position == 0 ? 0 : ends_[position - 1]; }
   size_t PositionOf(size_t index) const;
+  size_t PositionOfRun(const Run* run) const;
   // The run with that child, or nullptr. An index becomes one within the run.
   Run* Find(Step* step) const;
 
   bool Add(Step step, const Edit& edit);
+  bool AddBefore(Run* run, Step step, Edit edit);
+  void InsertEmptyRun(size_t position);
   bool RemoveItems(size_t index, size_t count);
   bool RemoveMember(Run* run, const Step& step, const Edit& edit);
   // Returns the run if no other node has it, and else a copy that has taken its position.

@@ -62,6 +62,12 @@ std::optional<Value> Value::Child(const Step& step) const {
   return step.Seek(&child) ? std::optional(Value(child.value())) : std::nullopt;
 }
 
+std::string_view Value::NameAfter(const Step& step) const {
+  if (node_ != nullptr) return node_->NameAfter(step);
+  Children child(text_);
+  return step.Seek(&child) && child.Next() ? child.name() : std::string_view();
+}
+
 bool Value::ForEach(Visit visit, size_t first) const {
   if (node_ != nullptr) return node_->ForEach(visit, first);
   if (!IsContainer(text_)) return true;

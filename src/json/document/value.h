@@ -43,6 +43,8 @@ class Value {
   // The number of children. A scalar has none.
   size_t size() const;
   std::optional<Value> Child(const Step& step) const;
+  // The name of the member behind this one; empty for the last. REQUIRES: the member is there.
+  std::string_view NameAfter(const Step& step) const;
   // Visits the children in order, in an array those from `first` on. False: `visit` has stopped.
   bool ForEach(Visit visit, size_t first = 0) const;
   // About how many bytes Child and size read.

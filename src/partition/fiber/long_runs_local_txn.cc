@@ -107,11 +107,9 @@ void LongRuns::AbortLocalTxn() {
 std::string_view LongRuns::ReachAll() {
   CHECK(inside());
   if (run_->local_txn != nullptr) {
-    const bool loses_keys = std::ranges::any_of(
-        run_->local_txn->partitions(), [](const Partition* p) { return !p->unlogged_.empty(); });
     host_->NoteWideScript(run_->request());
-    run_->repeats_on_all = !loses_keys && !run_->began_on_one && !run_->failed();
-    FailTransaction(loses_keys ? kLostKeysInMemory : kNotColocated);
+    run_->repeats_on_all = !run_->began_on_one && !run_->failed();
+    FailTransaction(kNotColocated);
     EndScript(kNotColocated);
     return kNotColocated;
   }
@@ -203,11 +201,6 @@ void LongRuns::TakeAll() {
   if (reach == Reach::kWaits) host_->ContinueSoon(partition_);
   if (reach != Reach::kRestartsOnAll && reach != Reach::kGivesWay) return;
   run.restarts_on_all = reach == Reach::kRestartsOnAll;
-  // Another run would find them missing. The next attempt takes all partitions from its start.
-  if (!partition_->unlogged_.empty() && run.holds_batch) {
-    run.outcome.failure = kLostKeysInMemory;
-    host_->NoteWideScript(run.request());
-  }
   EndFiber();
   Undo();
 }

@@ -1,5 +1,6 @@
 // A request that comes to nothing after it has changed something: its partition forgets the open
-// batch, in which nothing else is by then, and reads the keys again from the store.
+// batch, in which nothing else is by then, and reads the keys again from the store. Keys of
+// databases in memory come back from their undo log (data/undo_log.h).
 //
 //     fails, or gives way to another one ──▶ Undo ──▶ PartitionHost::Rebuild ──▶ Undone
 //                                                                                 │

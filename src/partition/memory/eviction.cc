@@ -309,7 +309,9 @@ bool Eviction::EvictOne(EvictionRank rank) {
   data::Database* const database = keyspace.Logical(victim_db);
   if (&keyspace == &partition_->keyspace()) {
     partition_->Notify(kEvictedEvents, "evicted", victim_db, victim->key());
+    const bool is_amid_changes = !partition_->unlogged_.empty();
     partition_->EmitDelete(victim_db, database, victim, host_->NowMs());
+    if (!is_amid_changes) partition_->KeepUnlogged();  // which frees the key
   } else {
     const std::string name(victim->key());
     keyspace.Erase(database, keyspace.Hash(name));

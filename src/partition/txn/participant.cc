@@ -135,7 +135,7 @@ void Participant::Take(const PeerRequest& request, Done done) {
 const Latches::Latch* Participant::LatchOf(const TxnId& id, const TxnTicket& ticket,
                                            Result* result) const {
   const Latches::Latch* const latch = partition_->latches().Find(id);
-  if (latch != nullptr && latch->ticket == ticket && ticket.second > memory_lost_at_) return latch;
+  if (latch != nullptr && latch->ticket == ticket) return latch;
   result->answer.verdict = TxnAnswer::Verdict::kNo;
   return nullptr;
 }
@@ -430,11 +430,6 @@ void Participant::Forget() {
   oldest_traces_.clear();
   unlogged_.clear();
   telling_ = nullptr;
-}
-
-void Participant::ForgetMemory() {
-  unlogged_.clear();
-  memory_lost_at_ = partition_->revisions_->last();
 }
 
 }  // namespace holdfast::engine

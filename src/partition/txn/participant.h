@@ -53,8 +53,6 @@ class Participant {
   void Tick();
   // Called when the partition loses its leadership.
   void Forget();
-  // Called when the leader loses its keys in memory, on which latches and intents may rest.
-  void ForgetMemory();
   // The intents' effects and events in databases in memory. Like those keys, only the leader has
   // them.
   std::map<TxnId, data::WriteSet>& unlogged() { return unlogged_; }
@@ -151,7 +149,6 @@ class Participant {
   std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;  // by TxnId::first
   std::map<TxnId, Open> open_;
   std::map<TxnId, data::WriteSet> unlogged_;
-  uint64_t memory_lost_at_ = 0;       // a revision; latches from before it are void
   std::shared_ptr<Telling> telling_;  // null: no batch is under way
   // When the next batch of commits is resolved, and when waiters are checked next; monotonic.
   int64_t tell_ms_ = 0;
