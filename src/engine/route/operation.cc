@@ -552,6 +552,7 @@ void Operation::Finish(PeerReply&& result) {
 
 void Operation::End() {
   Enter(State::kAnswered);
+  Unpin();
   LeavePipeline();
   if (is_in_key_queues_) Wake(home_);  // to leave the queues of its keys
   // A transaction on one partition ends its watches where it runs.

@@ -348,6 +348,11 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   std::string_view TakeMarks();
   // Waits in the partition's queue for what `admission` names.
   void HoldAt(Partition* partition, Admission admission);
+  // Closes all its partitions to new latches until it has run, and gives that wait a deadline.
+  void AwaitLatches();
+  void WatchLatchDeadline();
+  // Lets go of what it has kept for its run: values, and closed partitions.
+  void Unpin();
   // Waits for the keys, in the queues of all their partitions.
   void Block(const LocalTxn::Blocked& blocked);
   // Whether a partition has ended the wait for keys, so that OnServed follows. Locks the cores.
@@ -407,15 +412,18 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   std::vector<Partition*> partitions_;
   std::vector<uint32_t> cores_;  // of `partitions_`, in rising order, each once
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
-  bool needs_one_node_ : 1 = false;  // a distributed attempt has found that
-  bool has_lost_lead_ : 1 = false;   // see MayBeSuperseded
-  bool has_unwatched_;               // a local transaction has ended its watches
+  bool needs_one_node_ : 1 = false;   // a distributed attempt has found that
+  bool has_lost_lead_ : 1 = false;    // see MayBeSuperseded
+  bool awaits_latches_ : 1 = false;   // see AwaitLatches
+  bool has_latch_timer_ : 1 = false;  // see WatchLatchDeadline
+  bool has_unwatched_;                // a local transaction has ended its watches
   bool is_in_key_queues_ = false;  // a local transaction has blocked, and it waits in `partitions_`
   bool is_end_undone_ = false;     // then: it was timed out by a leader that has stepped down since
   uint32_t timed_at_ = 0;          // then: the one that ends the wait
   std::weak_ptr<char> held_;       // lives while a partition's queue is going to wake it
-  // Values that were loaded for it in one partition stay while it waits for those of the next.
-  std::vector<ValuePin> kept_values_;
+  // Values that were loaded for it in one partition stay while it waits for those of the next. See
+  // also Latches::Close.
+  std::vector<ValuePin> pins_;
   std::weak_ptr<Coordinator> coordinator_;  // of a transaction that it has for itself
 };
 

@@ -103,7 +103,7 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
       request.type == PeerRequestType::kCommand
           ? first->Execute(requests[0], caller, {}, &replies.emplace_back())
           : first->ExecuteTransaction(requests, caller, request.watched, &replies, local_txn);
-  kept_values_.clear();
+  Unpin();
   if (result.blocked) {
     CHECK(blocks() && local_txn != nullptr);
     Block(local_txn->TakeBlocked());
@@ -172,10 +172,7 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
       return false;
     }
   }
-  for (Partition* const partition : partitions_) {
-    partition->latches().NoteLocalRuns();
-    partition->runs().turns().NoteCame(origin);
-  }
+  for (Partition* const partition : partitions_) partition->runs().turns().NoteCame(origin);
   return true;
 }
 
@@ -185,7 +182,14 @@ void Operation::HoldAt(Partition* partition, Admission admission) {
   // have the partition kept free once more.
   if (!held_.expired()) return;
   KeepArgs();
-  partition->values().Pin(admission.missing, &kept_values_);
+  if (admission.verdict == Admission::Verdict::kLatch) {
+    AwaitLatches();
+  } else if (awaits_latches_) {
+    // A script or the store may take longer than distributed transactions can wait.
+    Unpin();
+    retry.RenewDeadline();
+  }
+  partition->values().Pin(admission.missing, &pins_);
   auto held = std::make_shared<char>();
   held_ = held;
   auto wake = [self = shared_from_this(), &there = host_.ForwardingOf(*partition),
@@ -202,6 +206,38 @@ void Operation::HoldAt(Partition* partition, Admission admission) {
       {place, std::move(wake), HeldCharge(&host_.held_bytes(reply.core), request.MemoryBytes()),
        /*is_multi_partition=*/true,
        /*goes_first=*/is_late});
+}
+
+// If only the partition at which it waits were closed, the others would have new latches by the
+// time that this one is free.
+void Operation::AwaitLatches() {
+  for (Partition* const partition : partitions_) partition->latches().Close(&pins_);
+  if (awaits_latches_) return;
+  awaits_latches_ = true;
+  retry.RenewDeadline();
+  (void)retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs());  // the time begins
+  // A request that blocks has its own timeout.
+  if (!blocks()) WatchLatchDeadline();
+}
+
+void Operation::WatchLatchDeadline() {
+  constexpr uint64_t kLookAgainMs = 50;
+  if (has_latch_timer_) return;
+  has_latch_timer_ = true;
+  host_.RunAfter(kLookAgainMs, [this, weak = weak_from_this()] {
+    const std::shared_ptr<Operation> self = weak.lock();
+    if (self == nullptr) return;
+    has_latch_timer_ = false;
+    if (!awaits_latches_) return;
+    const bool has_time = retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs());
+    if (has_time || !IsBetweenAttempts()) return WatchLatchDeadline();
+    is_attempt_ ? GiveBack() : Refuse(kPartitionsBusy);
+  });
+}
+
+void Operation::Unpin() {
+  pins_.clear();
+  awaits_latches_ = false;
 }
 
 // ---- Waiting for keys

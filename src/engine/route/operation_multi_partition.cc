@@ -98,7 +98,7 @@ void Operation::FindPartitions() {
     if (!gathers) AddOwnPartition();
   }
   CHECK(std::ranges::adjacent_find(partition_ids_, std::greater_equal()) == partition_ids_.end());
-  kept_values_.clear();
+  Unpin();
   cores_.clear();
   fenced_epochs_ = 0;
   partitions_.reserve(partition_ids_.size());
@@ -202,7 +202,7 @@ bool Operation::NamesKeyWithoutLeader() const {
 
 void Operation::GoElsewhere() {
   KeepArgs();
-  kept_values_.clear();
+  Unpin();
   const auto leader_of = [this](uint32_t id) { return host_.map().Get(id).standing->leader(); };
   const raft::NodeId leader = leader_of(partition_ids_.front());
   const bool is_colocated =

@@ -598,16 +598,17 @@ void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
   const auto is_overdue = [now_ms](const auto& r) {
     return r->deadline_ms <= now_ms || !r->retry.MayBegin(now_ms);
   };
-  if (std::none_of(lane.held.begin(), lane.held.end(), is_overdue)) return;
   Requests overdue;
-  Requests kept;
-  for (auto& routed : lane.held) {
-    if (is_overdue(routed) && GraceOf(*routed, {&partition, 1}) == Grace::kWaitsOn) {
-      routed->deadline_ms = now_ms + kAbandonMs;
+  // Those that came back wait for all that is outstanding, which may take any time.
+  for (Requests* const requests : {&lane.back, &lane.held}) {
+    if (std::ranges::none_of(*requests, is_overdue)) continue;
+    for (auto& routed : std::exchange(*requests, {})) {
+      if (is_overdue(routed) && GraceOf(*routed, {&partition, 1}) == Grace::kWaitsOn) {
+        routed->deadline_ms = now_ms + kAbandonMs;
+      }
+      (is_overdue(routed) ? overdue : *requests).push_back(std::move(routed));
     }
-    (is_overdue(routed) ? overdue : kept).push_back(std::move(routed));
   }
-  lane.held = std::move(kept);
   const bool led = host_->Leads(partition) || host_->LeaderOf(partition) != raft::kNoNode;
   for (auto& routed : overdue) {
     if (GraceOf(*routed, {&partition, 1}) == Grace::kTimesOut) {

@@ -9,9 +9,6 @@
 namespace holdfast::engine {
 namespace {
 
-// For so long at most no new latch is granted while a request waits for the existing ones.
-constexpr int64_t kMostClosedMs = 50;
-
 bool IsInClockHistory(const data::Database& database, std::string_view name) {
   const data::NameIndex* const index = database.HistoryOf(name);
   return index != nullptr && !index->history.is_numbered;
@@ -176,19 +173,32 @@ std::vector<uint16_t> Latches::TakenSlots(const TxnId& id, const Latch& latch) c
 }
 
 bool Latches::IsClosed() const {
+  const int64_t local_until_ms = local_pin_.use_count() > 1 ? local_until_ms_ : 0;
   return host_->clock().MonotonicMs() <
-         std::max({closed_until_ms_, local_until_ms_, calm_until_ms_});
+         std::max({closed_until_ms_, local_until_ms, calm_until_ms_});
 }
 
 bool Latches::IsCalm() const { return host_->clock().MonotonicMs() < calm_until_ms_; }
 
 // ---- Waiting
 
+// The transaction that is waited for may have lost its coordinator. The distributed transactions
+// that are refused meanwhile keep half of their time.
+int64_t Latches::EndOfClosureMs() const {
+  constexpr int64_t kLeastMs = 50;
+  const int64_t half_ms = host_->config().cluster_retry_timeout_ms / 2;
+  return host_->clock().MonotonicMs() + std::max(half_ms, kLeastMs);
+}
+
+void Latches::Close(std::vector<ValuePin>* pins) {
+  if (!std::ranges::contains(*pins, local_pin_)) pins->push_back(local_pin_);
+  local_until_ms_ = EndOfClosureMs();
+}
+
 void Latches::Hold(const Obstacle& obstacle, std::string connection, HeldRequest request) {
   if (obstacle.wants_all && std::exchange(closed_for_, obstacle.id) != obstacle.id) {
-    closed_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
+    closed_until_ms_ = EndOfClosureMs();
   }
-  if (request.is_multi_partition) local_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   ++load_->waits_for_holds;
   Line& line = lines_[obstacle.id];
   line.wants_all |= obstacle.wants_all;

@@ -19,6 +19,7 @@
 #include <cstdint>
 #include <list>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <span>
@@ -90,9 +91,9 @@ class Latches {
 
   // ---- Waiting for a transaction.
   void Hold(const Obstacle& obstacle, std::string connection, HeldRequest request);
-  // Notes that a queued local transaction runs now. It runs a moment after it is woken, perhaps on
-  // another core, and until this call no new latch overtakes it.
-  void NoteLocalRuns() { local_until_ms_ = 0; }
+  // Grants no new latch while `pins`, which gets a pin for that, has it. For a local transaction,
+  // which needs all its partitions free at one time. Each call lasts for a limited time.
+  void Close(std::vector<ValuePin>* pins);
   // Has the requests that are blocked on the key tried again when the transaction ends.
   void WakeAfter(const TxnId& id, uint32_t db, std::string_view key);
   // Postpones the expiry of a latched key until just before its slot is latched again. False: the
@@ -128,6 +129,7 @@ class Latches {
     bool puts_off_ends = false;
   };
 
+  int64_t EndOfClosureMs() const;
   std::optional<TxnId> InTheWay(const Obstacle::Turn& turn) const;
   void GiveTurns(std::list<Obstacle::Turn> turns);
   std::optional<TxnId> InTheWay(uint16_t slot, bool writes) const;
@@ -149,6 +151,7 @@ class Latches {
   // monotonic.
   TxnId closed_for_;
   int64_t closed_until_ms_ = 0;
+  const ValuePin local_pin_ = std::make_shared<char>();  // see Close
   int64_t local_until_ms_ = 0;
   int64_t calm_until_ms_ = 0;
 };

@@ -63,6 +63,22 @@ TEST_CASE("held requests are answered at their deadline: nothing was applied") {
   CHECK(model.AnswerOf("w3") == kTryAgain);
 }
 
+TEST_CASE("a request that has come back has its deadline, however long others are outstanding") {
+  Led led;
+  RouterModel& model = led.model;
+  model.two_clients = true;
+  model.Submit("w1");
+  model.Submit("w2");
+  model.StepDown(2);
+  model.DeliverOut(led.link, /*overtaking=*/true);  // w2 is refused
+  model.DeliverIn(led.link);
+  model.Advance(1999);
+  CHECK(model.AnswerOf("w2").empty());
+  model.Advance(1);
+  CHECK(model.AnswerOf("w2") == kTryAgain);
+  CHECK(model.AnswerOf("w1").empty());
+}
+
 TEST_CASE("a leader that refuses one request refuses all behind it, also when it leads again") {
   Led led;
   RouterModel& model = led.model;
