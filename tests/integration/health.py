@@ -10,6 +10,7 @@ from encrypted import TlsServer, certificates
 import server_faults
 from harness import BINARY, PATIENCE, ROOT, Server, clean_environment, equal, main, ports, temp_dir, test, wait_for
 from nodes import cluster, leader_of, others, paused
+from slots import key_of
 
 
 def ping(*arguments, environment=None) -> subprocess.CompletedProcess:
@@ -109,6 +110,21 @@ def a_server_lives_whatever_has_become_of_its_certificates():
         assert done.stdout == "ready\n" and "tls-key-file" in done.stderr, done.stderr
         with paused(server):
             equal(ping(*words).returncode, 1)
+
+
+@test
+def nodes_are_ready_while_a_script_runs():
+    nodes = cluster(partitions=2, busy_reply_threshold=600_000)
+    clients = [node.client() for node in nodes]
+    for c in clients:
+        wait_for("it is ready", lambda c=c: c.ask("CLUSTER", "READY") == "OK")
+    leader = leader_of(nodes)
+    script, admin = leader.client(), leader.client()
+    script.send("EVAL", "while true do end", 1, key_of(0, 2))
+    wait_for("the script runs", lambda: str(admin.ask("FUNCTION", "STATS")).startswith("BUSY"))
+    for c in clients:
+        wait_for("it is still ready", lambda c=c: c.ask("CLUSTER", "READY") == "OK")
+    equal(admin("SCRIPT", "KILL"), "OK")
 
 
 @test

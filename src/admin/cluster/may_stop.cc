@@ -139,7 +139,8 @@ std::string RefusalOfStop(const engine::Core& core, engine::Partition& partition
 }
 
 // CLUSTER CANSPARE partition node-id index. The index 0 stands for the end of the log. The reply
-// has the index, and the error for CLUSTER MAYSTOP, or an empty string.
+// has the index, and the error for CLUSTER MAYSTOP, or an empty string. CLUSTER READY asks for
+// the index, too.
 void ClusterCanspare(engine::ExecContext& ctx) {
   raft::NodeId node;
   int64_t asked;

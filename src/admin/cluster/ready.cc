@@ -66,15 +66,15 @@ struct LeadersAnswers {
 // A leader answers when a majority has confirmed that it leads.
 engine::Task<> AskForLogEnd(engine::InternalClient& asker, uint32_t partition,
                             LeadersAnswers* answers) {
-  // Looks at no key, so that it waits for no write, which a full disk may hold up.
+  // This question waits neither for a script nor for a write, which a full disk may hold up. Of its
+  // answer only the index counts.
+  const std::string node = cluster::FormatId(asker.core->engine().identity().node_id);
   const resp::Reply reply =
-      co_await asker.Ask({"cluster", "wait", std::to_string(partition), "0", "1"});
+      co_await asker.Ask({"cluster", "canspare", std::to_string(partition), node, "0"});
   if (reply.elements.size() == 2) {
-    answers->ends[partition] = static_cast<uint64_t>(reply.elements[1].integer);
+    answers->ends[partition] = static_cast<uint64_t>(reply.elements[0].integer);
   }
-  // A leader that is busy with a script is there, too.
-  const bool is_there =
-      !reply.is_error() || reply.string.starts_with("BUSY") || reply.string == engine::kReshaped;
+  const bool is_there = !reply.is_error() || reply.string == engine::kReshaped;
   answers->Note(is_there ? "" : reply.string);
 }
 
