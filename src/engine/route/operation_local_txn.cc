@@ -231,6 +231,14 @@ void Operation::WatchLatchDeadline() {
     if (!awaits_latches_) return;
     const bool has_time = retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs());
     if (has_time || !IsBetweenAttempts()) return WatchLatchDeadline();
+    // No latch ends beside a script, for whose end a client has to wait anyway.
+    LockCores();
+    for (size_t i = 0; i < partitions_.size(); ++i) {
+      if (host_.map().Find(partition_ids_[i]) == nullptr) continue;
+      if (!partitions_[i]->runs().suspended()) continue;
+      retry.RenewDeadline();
+      return WatchLatchDeadline();
+    }
     is_attempt_ ? GiveBack() : Refuse(kPartitionsBusy);
   });
 }
