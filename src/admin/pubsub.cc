@@ -151,8 +151,20 @@ void PublishTo(SessionContext& ctx, bool sharded) {
     return;
   }
   PubSub& pubsub = ctx.core.pubsub();
-  const std::optional<int64_t> receivers = pubsub.Publish(publication, [&ctx, &pubsub] {
-    return AnswerAt(&ctx.core, pubsub.crowded() ? ctx.Defer() : ctx.DeferReplyOnly());
+  engine::ReplyQueue& replies = ctx.client.replies;
+  const auto defer = [&] {
+    const engine::ReplyAddress address = pubsub.crowded() ? ctx.Defer() : ctx.DeferReplyOnly();
+    replies.NoteRun(address.slot, 0);
+    return address;
+  };
+  if (!ctx.in_transaction && !replies.IsSettled()) {
+    ctx.core.has_waiting_messages = true;
+    return ctx.client.messages.Add(defer().slot, publication);
+  }
+  const std::optional<int64_t> receivers = pubsub.Publish(publication, [&] {
+    const engine::ReplyAddress address = defer();
+    replies.Settle(address.slot);
+    return AnswerAt(&ctx.core, address);
   });
   if (receivers.has_value()) ctx.reply.Integer(*receivers);
 }

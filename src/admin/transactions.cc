@@ -78,11 +78,11 @@ constexpr std::string_view kUseMultiExec = "send all commands of a transaction t
 constexpr Row kTransactionRows[] = {
     Row("multi", Multi, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "1.2.0", "",
         "Begins to queue commands for EXEC", "O(1)")
-        .Traits(kRunsInsideMulti | kBeginsMulti)
+        .Traits(kKeepsToItself | kRunsInsideMulti | kBeginsMulti)
         .NotOverHttp(kUseMultiExec),
     Row("discard", Discard, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.0.0", "",
         "Drops the queued commands, and leaves MULTI", "O(N) for N commands")
-        .Traits(kRunsInsideMulti)
+        .Traits(kKeepsToItself | kRunsInsideMulti)
         .NotOverHttp(kUseMultiExec),
     Row("exec", Exec, 1, kNoscript | kLoading | kStale | kSkipSlowlog, "1.2.0", "",
         "Runs the queued commands as one transaction", "That of the commands")
@@ -99,7 +99,8 @@ constexpr Row kTransactionRows[] = {
         .NotOverHttp("compare what was read, by IFREV, CAS, CASREV or SET … IFEQ"),
     Row("unwatch", Unwatch, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.2.0", "",
         "Cancels every WATCH of this connection", "O(N) for N keys")
-        .NotOverHttp("nothing is watched"),
+        .NotOverHttp("nothing is watched")
+        .Traits(kKeepsToItself),
 };
 
 }  // namespace

@@ -379,8 +379,6 @@ void AppendNote(std::string* payload, const Note& note, std::span<const std::str
   for (const std::string& reply : replies) AppendLengthPrefixed(payload, reply);
 }
 
-bool IsAskedFor(std::string_view record) { return record.front() == kAskedNoteTag; }
-
 Note NoteIn(std::string_view record) {
   ByteReader in(record);
   Note note;

@@ -121,7 +121,7 @@ struct Effect {
 // them.
 enum class NoteKind : char {
   kReplies = 'R',  // it has run, and these are the replies to its commands
-  kDigest = 'D',   // it has only read, and this is the digest of its replies
+  kDigest = 'D',   // it has only read, and its replies aren't in the log. Only 0.5.0 writes it
   kApplied = 'A',  // it was applied, and its replies aren't in the log
   // These two concern all attempts of the origin up to that one, unless they have an earlier note.
   kInMemory = 'M',  // they may have changed keys in memory, which outlast this term
@@ -153,7 +153,6 @@ void AppendAuthor(std::string* payload, const Author& author);
 void AppendWithAuthor(std::string* payload, const Effect& effect, Author* last);
 void AppendNote(std::string* payload, const Note& note, std::span<const std::string> replies);
 // REQUIRES: `record` is what AppendNote has written.
-bool IsAskedFor(std::string_view record);
 Note NoteIn(std::string_view record);
 // REQUIRES: these are the Note::replies of a note that was read from a payload.
 std::vector<std::string> RepliesOf(std::string_view replies);

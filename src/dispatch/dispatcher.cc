@@ -15,6 +15,7 @@
 #include "dispatch/removed_node.h"
 #include "dispatch/run_at_once.h"
 #include "dispatch/session_context.h"
+#include "dispatch/turn.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
@@ -153,7 +154,7 @@ void FinishReply(Client* client) {
 void FinishReply(Client* client, Partition* partition, const ExecResult& result) {
   if (client->reply_mode == ReplyMode::kOn) {
     client->replies.Commit(partition, result.gate, result.is_write);
-  } else if (result.gate.point.is_set()) {
+  } else if (result.gate.point.is_set() || !partition->IsOpen(result.gate)) {
     client->replies.CommitMuted(partition, result.gate, result.is_write);
   } else {
     client->replies.Abandon();
@@ -247,37 +248,9 @@ bool MustWaitForReads(const Client& client, const Command& command, const Destin
   return command.route != Route::kSession || command.has(kRunsQueued) || command.has(kWatchesKeys);
 }
 
-// Whether it counts the copies of all that the client has written, not of one partition's log.
-bool CountsCopies(const Command& command) {
-  return command.has(kCountsCopies) && command.route == Route::kSession;
-}
-
-// Whether the request becomes an operation that can queue behind a series, or a part of one.
-bool MayJoinSeries(const Client& client, const Command& command) {
-  if (command.has(kRunsQueued)) return !HasSessionCommands(client.queued);
-  if (client.in_multi) return !command.has(kRunsInsideMulti);
-  if (command.route == Route::kSession) return command.has(kBeginsMulti);
-  return MayRunDistributed(command) && !command.has(kBlocking);
-}
-
 void NoticeEndOfSeries(Client* client) {
   const Pipeline* const pipeline = client->core->forwarding().FindPipeline(client->id);
   if (pipeline == nullptr || pipeline->operations.back()->LetsFollow()) client->series_bytes = 0;
-}
-
-// Whether the request reads a history here, counts copies, or runs a script that may come to keys
-// of any partition (LongRuns::ReachAll), and would overtake what the client has sent to other cores
-// before. So would any request for the child of a partition.
-bool MustWaitForOthers(const Client& client, const Command& command, Args args) {
-  if (client.replies.pending_requests() == 0) return false;
-  if (!client.in_multi && (ReadsPast(client, command, args) || CountsCopies(command))) return true;
-  const Engine& engine = client.core->engine();
-  if (client.map_epoch != engine.map().epoch()) return true;
-  if (client.series_bytes != 0) return !MayJoinSeries(client, command);
-  if (!engine.map().is_divided()) return false;
-  if (!command.has(kRunsQueued)) return RunsScript(command) && !client.in_multi;
-  return std::any_of(client.queued.begin(), client.queued.end(),
-                     [](const QueuedCommand& queued) { return RunsScript(*queued.command); });
 }
 
 // The error for a request while a long script keeps partitions busy; empty: it goes on. Commands on
@@ -331,7 +304,7 @@ bool HasMonitors(const Core& core) {
 }
 
 // Whether nothing about the client or its node can queue, hold, refuse or watch its requests, apart
-// from its user's rules and MustWaitForOthers. DispatchTo skips those steps then, and
+// from its user's rules and its turn. DispatchTo skips those steps then, and
 // DispatchSimple has none of them. So a new one has to be named here, or it never counts.
 bool IsOrdinary(const Client& client) {
   Core& core = *client.core;
@@ -452,9 +425,10 @@ Dispatched DispatchTo(Client* client, const Command& command, Args args) {
                                                   &client->key_positions);
   const bool is_ordinary = IsOrdinary(*client);
   if (!is_ordinary && client->series_bytes != 0) NoticeEndOfSeries(client);
-  if (MustWaitForOthers(*client, command, args) ||
-      (!is_ordinary && MustWaitForReads(*client, command, where))) {
+  const Turn turn = TurnOf(client, command, args, where);
+  if (turn == Turn::kWaits || (!is_ordinary && MustWaitForReads(*client, command, where))) {
     client->waits_for_others = true;
+    client->MarkDirty();  // its flush has it told when gates open
     return PutOff(client);
   }
   client->map_epoch = map.epoch();
@@ -476,7 +450,10 @@ Dispatched DispatchTo(Client* client, const Command& command, Args args) {
   const bool early = ShowsItselfEarly(command) && !queued;
   const bool shows_itself = early || queued || (client->in_multi && command.has(kRunsQueued));
   if (early && HasMonitors(*core)) FeedMonitors(core, client->db, client->address, command, args);
+  client->turn = turn;
+  NoteTurn(client, command, args, where);
   queued ? Queue(client, command, args, where) : RunNow(client, command, args, where);
+  client->turn = Turn::kNow;
   // After the command, as in Redis: a client in MONITOR that sends RESET isn't shown it.
   if (!shows_itself && HasMonitors(*core)) {
     FeedMonitors(core, client->db, client->address, command, args);
@@ -486,27 +463,23 @@ Dispatched DispatchTo(Client* client, const Command& command, Args args) {
 }
 
 bool MayBeSimple(const Command& command) {
-  // The last two depend on a request's arguments to choose its way.
+  // The last three depend on a request's arguments to choose its way.
   return command.runs_on_keys() && command.subcommands.empty() && !command.has(kPrefix) &&
          !command.has(kAtFirstCore) && !NeedsFieldNames(command) && !RunsScript(command) &&
-         !command.has(kBlocking) && command.reads_past == nullptr;
+         !command.has(kBlocking) && command.reads_past == nullptr && command.send == nullptr;
 }
 
 Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
   constexpr size_t kMostRunReplyBytes = size_t{16} << 10;
   constexpr int64_t kLongestNs = 500'000;
   Core* const core = client->core;
-  // What is true of the first request's wait for others is true of all: none of them is a script,
-  // and one that doesn't run at once is the last.
-  if (!IsOrdinary(*client) ||
-      MustWaitForOthers(*client, *ahead->front().simple, ahead->front().args)) {
-    return {};
-  }
+  if (!IsOrdinary(*client)) return {};
+  SimpleRun run(client, ahead);
+  if (!run.TakeTurn(ahead->front())) return {};
   core->tracking().BeforeRequest(client);
   client->map_epoch = core->engine().map().epoch();
   const size_t most_reply_bytes = client->replies.bytes() + kMostRunReplyBytes;
   const int64_t until_ns = core->command_ns() + kLongestNs;
-  SimpleRun run(client, ahead);
   Taken taken;
   bool goes_on = true;
   while (goes_on) {
@@ -521,7 +494,8 @@ Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
     taken.bytes += request.bytes;
     goes_on = goes_on && taken.requests < most && !ahead->empty() &&
               ahead->front().simple != nullptr && client->replies.bytes() < most_reply_bytes &&
-              !client->replies.kept().full() && core->command_ns() < until_ns;
+              !client->replies.kept().full() && core->command_ns() < until_ns &&
+              run.TakeTurn(ahead->front());
   }
   return taken;
 }

@@ -444,6 +444,7 @@ void RunMultiPartitionExec(Client* client, const std::shared_ptr<TransactionRequ
                            const Destination& where, const Once* once) {
   Operation::Description description =
       DescribeExec(*client, transaction, 0, PeerRequestType::kMultiPartitionExec, once);
+  description.after = PartitionsToCover(*client);
   // If one of these partitions has split since, the operation looks at the keys again.
   const auto keeps_to_keys = [](const QueuedCommand& one) {
     return one.refusal.empty() && !RunsScript(*one.command) && !one.command->needs_every_partition;
@@ -456,6 +457,7 @@ void RunMultiPartitionExec(Client* client, const std::shared_ptr<TransactionRequ
                                  std::vector<std::string> replies) {
     Client* const owner = home->FindClient(own.reply.client);
     if (owner == nullptr) return SettleMessagesWhenFinal(home, transaction, result);
+    NoteLocalTxn(owner, result);
     AnswerMultiPartitionExec(owner, transaction, result, std::move(replies),
                              RepetitionOf(transaction, own, result));
     WaitForAnnouncement(owner, first, result);
@@ -484,6 +486,7 @@ bool RunExecAtOnce(Client* client, Way way, uint32_t id,
   if (partition->latches().ObstacleOfWatches(transaction->watched).has_value()) return false;
   const bool locks_core = way == Way::kLockedCore;
   NoteRunHere(client, partition->id(), MayWrite(requests));
+  client->open.has_run_here = true;
   std::vector<std::string> replies;
   const int64_t before_ns = partition->host()->core()->command_ns();
   Caller caller = CallerOf(*client);

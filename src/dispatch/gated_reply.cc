@@ -7,7 +7,6 @@
 #include "dispatch/gather.h"
 #include "engine/client/client_request.h"
 #include "engine/core.h"
-#include "request/errors.h"
 
 namespace holdfast::engine {
 namespace {
@@ -17,8 +16,8 @@ void FillWhenFinal(Client* client, uint64_t slot, const std::vector<PartitionGat
   Core* const home = client->core;
   const ReplyAddress place{home->number(), client->id, slot};
   auto fill = [home, place, bytes = std::move(bytes)](const Passage& passage) mutable {
-    if (passage.is_undone && home->forwarding().RunAgain(place, passage.stands_in_part)) return;
-    const std::string_view error = passage.is_undone ? kOvertaken : passage.error;
+    if (passage.is_undone && home->forwarding().RunAgain(place)) return;
+    const std::string_view error = passage.error;
     home->Deliver(place, error.empty() ? std::move(bytes) : PeerReply::Error(error).TakeBytes());
   };
   WhenGatesOpen(home->forwarding(), home->number(), waits, is_write, std::move(fill));

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "dispatch/gather.h"
+#include "dispatch/turn.h"
 #include "dispatch/way_facts.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
@@ -126,6 +127,7 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
       if (client->reply_mode == ReplyMode::kOn) client->replies.EndWith(std::move(value));
     }
   }
+  client->open.has_run_here = true;
   if (result.gate.point.is_set()) {
     KeepCommand(client, request, partition->id(), /*is_multi_partition=*/false);
   }
@@ -224,15 +226,29 @@ void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult&
 
 // ---- Together
 
-bool SimpleRun::Choose(const Command& command, uint32_t id) {
-  const Destination where = Destination::Of(id);
-  RequestFacts facts = RequestFactsOf(*client_, where);
-  facts.command = &command;
-  facts.is_simple = true;
-  facts.needs_own_thread = NeedsOwnThread(*client_, command);
-  const NodeFacts node = NodeFactsOf(*client_->core, id, where);
+bool SimpleRun::TakeTurn(const LookAhead::Parsed& parsed) {
+  const SlotMap& map = client_->core->engine().map();
+  // The table of slots is seldom in the cache.
+  const uint32_t id = map.is_divided() ? map.OfSlot(parsed.key.slot).id : map.first().id;
+  const Command& command = *parsed.simple;
+  if (&command == command_ && id == id_) return true;
+  // Behind a write in its partition, a command has its turn, and adds nothing.
+  const bool is_noted = command_ != nullptr && id == id_ && has_written_;
+  if (!is_noted && !TakeSimpleTurn(client_, command, id)) return false;
+  has_written_ = is_noted || command.may_write();
   command_ = &command;
   id_ = id;
+  is_together_ = Choose();
+  return true;
+}
+
+bool SimpleRun::Choose() {
+  const Destination where = Destination::Of(id_);
+  RequestFacts facts = RequestFactsOf(*client_, where);
+  facts.command = command_;
+  facts.is_simple = true;
+  facts.needs_own_thread = NeedsOwnThread(*client_, *command_);
+  const NodeFacts node = NodeFactsOf(*client_->core, id_, where);
   is_here_ = node.is_on_this_core;
   return ChooseWay(facts, node) == Way::kTogether;
 }
@@ -240,17 +256,12 @@ bool SimpleRun::Choose(const Command& command, uint32_t id) {
 bool SimpleRun::Run(const LookAhead::Parsed& parsed) {
   Core* const core = client_->core;
   const Request request{parsed.simple, parsed.args, client_->db};
-  const SlotMap& map = core->engine().map();
-  // The table of slots is seldom in the cache.
-  const uint32_t id = map.is_divided() ? map.OfSlot(parsed.key.slot).id : map.first().id;
-  const bool is_together =
-      (request.command == command_ && id == id_) || Choose(*request.command, id);
-  Partition* const partition =
-      is_together ? EnterAt(*client_, is_here_, id, {&request, 1}, request.command->has(kAllowBusy))
-                  : nullptr;
+  Partition* const partition = is_together_ ? EnterAt(*client_, is_here_, id_, {&request, 1},
+                                                      request.command->has(kAllowBusy))
+                                            : nullptr;
   if (partition == nullptr) {
-    const std::optional<Way> failed = is_together ? std::optional(Way::kTogether) : std::nullopt;
-    RunCommand(client_, *request.command, request.args, Destination::Of(id), failed);
+    const std::optional<Way> failed = is_together_ ? std::optional(Way::kTogether) : std::nullopt;
+    RunCommand(client_, *request.command, request.args, Destination::Of(id_), failed);
     return false;
   }
   if (!caller_.has_value()) caller_ = CallerOf(*client_);

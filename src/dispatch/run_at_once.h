@@ -40,13 +40,16 @@ class SimpleRun {
  public:
   SimpleRun(Client* client, LookAhead* ahead) : client_(client), ahead_(ahead) {}
 
+  // Whether the first request of the look-ahead may run now (turn.h). Then Run or an error has to
+  // follow.
+  [[nodiscard]] bool TakeTurn(const LookAhead::Parsed& parsed);
   // Runs the first request of the look-ahead, on the way that ChooseWay names. False: the run has
   // to end, since the request hasn't run at once, or holds or closes its client.
   [[nodiscard]] bool Run(const LookAhead::Parsed& parsed);
 
  private:
-  // Sets the last three members. False: ChooseWay names another way.
-  bool Choose(const Command& command, uint32_t id);
+  // Sets `is_here_`. False: ChooseWay names another way.
+  bool Choose();
 
   Client* const client_;
   LookAhead* const ahead_;
@@ -56,6 +59,8 @@ class SimpleRun {
   const Command* command_ = nullptr;
   uint32_t id_ = 0;
   bool is_here_ = false;
+  bool is_together_ = false;
+  bool has_written_ = false;  // a command for that partition may have
 };
 
 }  // namespace holdfast::engine

@@ -52,7 +52,9 @@ void RouteCommand(Client* client, const Command& command, Args args, uint32_t id
   operation->Start();
   // A deferred search may come back unanswered after the next request has run.
   if (command.searches()) return HoldFor(client, operation.get());
-  if (client->series_bytes != 0 || operation->IsExclusive()) GoOnOrHold(client, operation.get());
+  if (command.has(kBlocking)) return;
+  if (client->turn == Turn::kQueues || operation->IsExclusive())
+    GoOnOrHold(client, operation.get());
 }
 
 void KeepMultiPartitionCommand(Client* client, const Operation& operation) {
@@ -83,21 +85,20 @@ struct Target {
   const Command& command = *target.facts.command;
   switch (way) {
     case Way::kSession:
-      // It reads a history, and may do so before an earlier write runs again.
-      if (command.route != Route::kSession) client->OvertakeKept();
       RunSession(client, command, args);
       return true;
     case Way::kOwnSteps:
-      client->OvertakeKept();
       return command.send(client, command, args);
     case Way::kCopies:
       return ReadFromCopies(client, command, args);
-    case Way::kMultiPartition:
-      RunMultiPartitionCommand(client, command, args,
-                               target.where.Partitions(client->core->engine().map()));
+    case Way::kMultiPartition: {
+      const SlotMap& map = client->core->engine().map();
+      RunMultiPartitionCommand(
+          client, command, args,
+          RunsScript(command) ? map.partition_ids() : target.where.Partitions(map));
       return true;
+    }
     case Way::kEachPartition:
-      client->OvertakeKept();
       RunOnEachPartition(client, command, args);
       return true;
     case Way::kTogether:
@@ -198,11 +199,13 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
                {&command, client->db, may_borrow ? OwnedArgs() : OwnedArgs(args)}, slot);
   description.request.type = PeerRequestType::kMultiPartitionCommand;
   description.partitions = std::move(partitions);
+  description.after = PartitionsToCover(*client);
   description.is_pipelined &= slot == 0 && MayRunDistributed(command);
   description.answer_gated = [core](const Operation& own, Partition* first,
                                     const ExecResult& result, std::vector<std::string> replies) {
     Client* const owner = core->FindClient(own.reply.client);
     if (owner == nullptr) return;
+    NoteLocalTxn(owner, result);
     if (!result.refusal.empty()) {
       core->CommandRejected(*own.request.commands[0].command, result.refusal);
       replies = {PeerReply::Error(result.refusal).TakeBytes()};

@@ -35,12 +35,10 @@ bool MayReadAsFollower(const RequestFacts& request, const NodeFacts& node) {
 }
 
 Way WayOnOne(const RequestFacts& request, const NodeFacts& node) {
-  if (request.needs_stream_ends) return Way::kRouted;
+  if (request.needs_stream_ends || request.turn == Turn::kQueues) return Way::kRouted;
   if (!node.leads) return MayReadAsFollower(request, node) ? Way::kFollowerRead : Way::kRouted;
   // A request runs at once only if no earlier one has to run first.
-  if (node.is_on_this_core) {
-    return request.is_behind_series || node.has_busy_lane ? Way::kRouted : Way::kHere;
-  }
+  if (node.is_on_this_core) return node.has_busy_lane ? Way::kRouted : Way::kHere;
   return request.pending_requests > 0 || request.needs_own_thread ? Way::kRouted : Way::kLockedCore;
 }
 
@@ -52,6 +50,7 @@ Way ChooseWay(const RequestFacts& request, const NodeFacts& node, std::optional<
   if (request.needs_no_partition) return Way::kSession;
   const bool has_own_steps = request.command != nullptr && request.command->send != nullptr;
   if (has_own_steps && !request.is_pinned && is_open(Way::kOwnSteps)) return Way::kOwnSteps;
+  if (request.turn == Turn::kCovers) return Way::kMultiPartition;
   // The commands of an EXEC were queued by an earlier map. Their keys may have been split since.
   const bool may_be_split = request.command == nullptr && !request.is_pinned && node.is_replaced;
   if (request.has_several_partitions() || may_be_split) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "engine/client/open_requests.h"
 #include "request/command.h"
 
 namespace holdfast::engine {
@@ -44,11 +45,11 @@ struct RequestFacts {
   bool needs_own_thread = false;   // only the thread of the partition's core may run it
 
   // ---- Its connection.
-  bool is_readonly = false;       // the client has sent READONLY
-  bool is_behind_series = false;  // see Client::series_bytes
-  size_t open_replies = 0;        // the number of earlier requests whose replies are to come
-  size_t pending_requests = 0;    // of those, the ones that may not have run yet
-  size_t follower_reads = 0;      // and the ones that this node answers as a follower
+  bool is_readonly = false;  // the client has sent READONLY
+  Turn turn = Turn::kNow;
+  size_t open_replies = 0;      // the number of earlier requests whose replies are to come
+  size_t pending_requests = 0;  // of those, the ones that may not have run yet
+  size_t follower_reads = 0;    // and the ones that this node answers as a follower
 
   bool has_several_partitions() const { return any_key || key_partitions > 1; }
 };

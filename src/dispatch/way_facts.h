@@ -30,7 +30,7 @@ inline RequestFacts RequestFactsOf(const Client& client, const Destination& wher
           .any_key = where.any_key,
           .has_once = client.once != nullptr,
           .is_readonly = client.readonly,
-          .is_behind_series = client.series_bytes != 0,
+          .turn = client.turn,
           .open_replies = client.replies.open_slots(),
           .pending_requests = client.replies.pending_requests(),
           .follower_reads = client.follower_slots.size()};

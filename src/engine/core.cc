@@ -117,6 +117,7 @@ bool Core::TurnEnd() {
     ResumeAll(&waiting_for_room_);
   }
   if (tells_waiting) TellWaitingCores();
+  if (has_waiting_messages) PublishWaitingMessages();
   // To the other nodes, which write while this one does.
   if (transport_ != nullptr) transport_->Flush();
   // Messages leave before replies: whatever a client does after its answer, on any core, comes
@@ -206,12 +207,21 @@ void Core::ReleaseContendedCoreLock() {
 
 // ---- Replies and time
 
+// Whatever has settled a client's request has also made it dirty.
+void Core::PublishWaitingMessages() {
+  for (size_t i = 0; i < dirty_.size(); ++i) {  // it may grow
+    Client* const client = FindClient(dirty_[i]);
+    if (client != nullptr && !client->messages.empty()) client->messages.PublishDue(client);
+  }
+}
+
 void Core::FlushClients() {
   flushing_.swap(dirty_);
   gathers_sends_ = flushing_.size() > 1 && send_ring_ != nullptr;
   for (size_t i = 0; i < flushing_.size(); ++i) {  // it may grow
     if (Client* client = FindClient(flushing_[i])) {
       client->dirty = false;
+      client->NoticeSettled();
       client->Flush();
     }
   }
@@ -354,6 +364,7 @@ void Core::AddInternalClient(Client* client) { internal_clients_.emplace(client-
 void Core::RemoveClient(Client* client) {
   if (client->awaits_search()) forwarding_->router().TellPresence(client->id, Presence::kGone);
   forwarding_->CancelHolding(client->id);
+  client->messages.Bequeath(client);
   if (client->lags_in_reading) forwarding_->EndPause(client->id);
   client->CancelWait();
   LeavePause(client);
@@ -381,7 +392,7 @@ void Core::LoseGates(Partition* partition) {
 
 void Core::AdoptGated() {
   for (const auto* clients : {&clients_, &internal_clients_}) {
-    for (const auto& [id, client] : *clients) AdoptKeptRequests(client, /*has_later=*/false);
+    for (const auto& [id, client] : *clients) AdoptKeptRequests(client);
   }
 }
 

@@ -146,6 +146,7 @@ class Core final : private CoreLoop,
   void FlushBehindOthers(Client* client);
   // Client::Resume is called before this turn ends, outside of whatever is running now.
   void ResumeLater(Client* client);
+  bool has_waiting_messages = false;  // some client has ever had any (Client::messages)
   // Whether reads may be answered without a round, which begins when their core ends its turn. A
   // node that is alone needs no proof that it leads; but events of keys that are read leave then.
   bool MayAnswerReadsEarly() const;
@@ -272,6 +273,7 @@ class Core final : private CoreLoop,
   // For how long requests may gather before the loop looks for them. What comes while the log
   // writes has to wait for its next write anyway, and its end wakes the loop.
   int64_t LingerNs();
+  void PublishWaitingMessages();
   void FlushClients();
   void Tick();
   void ResumeWaiting();

@@ -124,11 +124,13 @@ class CoreRouteHost final : public RouteHost {
     client->ReplyArrived(routed.reply.slot, reply.TakeBytes());
   }
 
+  uint32_t DatabasesInMemory() const override { return core_.engine().DatabasesInMemory(); }
+
   void AdoptGated() override { core_.AdoptGated(); }
 
   bool AdoptGatedOf(uint64_t id) override {
     Client* const client = core_.FindClient(id);
-    return client != nullptr && AdoptKeptRequests(client, /*has_later=*/true);
+    return client != nullptr && AdoptKeptRequests(client);
   }
 
   void WaitForKeys(const Routed& routed) override {

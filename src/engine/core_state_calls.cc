@@ -92,7 +92,7 @@ void CoreState::Requeue(Partition* partition, BlockedRequest request) {
     if (client == nullptr) return;
     if (request.command != nullptr) return ForwardFollowerRead(client, id, std::move(request));
     // It is undone, and has no operation.
-    client->ReplyArrived(request.address.slot, PeerReply::Error(kOvertaken).TakeBytes());
+    client->ReplyArrived(request.address.slot, PeerReply::Error(kTryAgain).TakeBytes());
   };
   if (home == number_) return AtOwner(std::move(give));
   Post(home, [there = &engine_->core(home), give = std::move(give)]() mutable { give(*there); });

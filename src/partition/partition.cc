@@ -237,15 +237,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (txn != nullptr) txn->NoteSeen(context.partition_, context.gate_index());
   // A script that reads at all may have read whatever it has declared.
   outcome->read_nothing = is_script && !context.read_inside_;
-  if (context.reads_ != nullptr) {
-    EraseDeclaredKeys(request, context.reads_);
-    if (caller.reader != 0) host_->NoteScriptReads(caller.reader, outcome->reads);
-  }
-  if (caller.reader != 0 && !outcome->read_nothing) {
-    // A position in this log says nothing about keys of other partitions.
-    const ChangePosition here{leadership_.period(), open_index_, batch_.effects()};
-    host_->NoteRead(caller.reader, request, txn == nullptr ? here : ChangePosition());
-  }
+  if (context.reads_ != nullptr || caller.reader != 0) TrackReads(context, *outcome);
   if (txn == nullptr) outcome->index = std::max(outcome->index, context.gate_index());
   outcome->wrote |= context.emitted();
   if (!context.failure().empty()) {
@@ -278,6 +270,19 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   AccountRun(context, end_ns - begin_ns - context.paused_ns_, std::string_view(*out).substr(begin));
   const bool has_more = batch_.full() || waits_.has_ready_keys() || request.command->has(kAudited);
   if (shared != nullptr && !has_more) shared->clock_ns = end_ns;
+}
+
+void Partition::TrackReads(const ExecContext& context, const Outcome& outcome) {
+  const Request request{&context.command, context.args, context.db_};
+  const uint64_t reader = context.caller.reader;
+  if (context.reads_ != nullptr) {
+    EraseDeclaredKeys(request, context.reads_);
+    if (reader != 0) host_->NoteScriptReads(reader, outcome.reads);
+  }
+  if (reader == 0 || outcome.read_nothing) return;
+  // A position in this log says nothing about keys of other partitions.
+  const ChangePosition here{leadership_.period(), open_index_, batch_.effects()};
+  host_->NoteRead(reader, request, outcome.local_txn == nullptr ? here : ChangePosition());
 }
 
 inline void Partition::AccountRun(const ExecContext& context, int64_t ns, std::string_view reply) {

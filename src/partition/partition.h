@@ -376,6 +376,8 @@ class Partition : public replica::StateMachine {
   // Execute, for a request that has to run.
   ExecResult ExecuteNow(const Request& request, const Caller& caller, const ReplyAddress& address,
                         std::string* out, bool may_leave_value, SharedWork* shared = nullptr);
+  // Notes for caching clients what a command that has run has read.
+  void TrackReads(const ExecContext& context, const Outcome& outcome);
   // Counts and audits a command that has run.
   void AccountRun(const ExecContext& context, int64_t ns, std::string_view reply);
   // Why a command with these flags can't be taken now; empty when it can. `requests`, if they are

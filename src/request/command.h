@@ -403,6 +403,11 @@ bool UsesOtherKeys(const Command& command, Args args);
 // The databases in which a write may change single keys, a bit for each: none for a flush or swap.
 // Of a script only the selected one is known. REQUIRES: the arity fits.
 uint32_t WrittenDatabases(const Request& request);
+// Whether the command, sent to `db`, names only databases among these, a bit for each. A script may
+// still select others.
+inline bool IsForDatabases(const Command& command, uint32_t db, uint32_t databases) {
+  return command.databases == DatabaseUse::kSelected && (databases >> db & 1) != 0;
+}
 // Whether the request needs the index args[1] up to date: a search, or FT.DROPINDEX with DD.
 bool ReadsIndex(const Command& command, Args args);
 // Whether the command is a read of keys that a follower may answer.

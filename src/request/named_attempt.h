@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -31,7 +30,7 @@ struct NamedAttempt {
   // The attempt runs only in this term of this partition, its *home*, whose log gets its note.
   uint64_t term = 0;
   uint32_t home = 0;
-  // Its node has no copy of the home, and would ask the leader (partition/reply/kept_notes.h).
+  // Its node has no copy of the home, and can only ask the leader (partition/reply/kept_notes.h).
   bool asks = false;
   // How many earlier attempts of its connection at the home had no reply when it left, and the
   // number of the last one (partition/reply/idle_replies.h).
@@ -45,10 +44,6 @@ struct NamedAttempt {
   }
 };
 
-// What stands in a note for the long reply of a read. The origin runs that read again, and delivers
-// its reply if it has the same digest.
-std::string DigestOfReplies(std::span<const std::string> replies);
-
 // What a partition tells its node's origins of the entries that have just become final.
 struct LogNews {
   uint32_t partition = 0;
@@ -56,9 +51,10 @@ struct LogNews {
   std::vector<SharedBytes> payloads;  // which they point into
   // No attempt of this node that names an earlier term has any further note. 0: as before.
   uint64_t open_term = 0;
-  bool has_gap = false;  // a snapshot has taken the place of entries, whose notes are lost
+  uint64_t final_term = 0;  // that of the last final entry. 0: as before
+  bool has_gap = false;     // a snapshot has taken the place of entries, whose notes are lost
 
-  bool concerns_all_cores() const { return open_term != 0 || has_gap; }
+  bool concerns_all_cores() const { return open_term != 0 || final_term != 0 || has_gap; }
 };
 
 // From an origin to the leader of a home: none of its attempts up to `last` may run any more.

@@ -325,6 +325,20 @@ bool PeerRequest::ActsOnlyInLogs() const {
   return txn != nullptr || (!commands.empty() && std::ranges::all_of(commands, is_about_keys));
 }
 
+bool PeerRequest::IsFor(uint32_t databases) const {
+  const auto is_there = [databases](const PeerCommand& one) {
+    return IsForDatabases(*one.command, one.db, databases);
+  };
+  return databases != 0 && !commands.empty() && std::ranges::all_of(commands, is_there);
+}
+
+bool PeerRequest::MayReach(uint32_t databases) const {
+  const auto may_reach = [databases](const PeerCommand& one) {
+    return RunsScript(*one.command) || !IsForDatabases(*one.command, one.db, ~databases);
+  };
+  return txn != nullptr || std::ranges::any_of(commands, may_reach);
+}
+
 size_t PeerRequest::MemoryBytes() const {
   size_t bytes = sizeof(PeerRequest) + address.size() + name.size();
   for (const PeerCommand& command : commands) {
@@ -559,7 +573,7 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   uint8_t flags;
   std::string_view view;
   size_t count;
-  if (!reader.ReadVarint(&reply->id) || !reader.ReadByte(&outcome) || outcome < 1 || outcome > 3 ||
+  if (!reader.ReadVarint(&reply->id) || !reader.ReadByte(&outcome) || outcome < 1 || outcome > 4 ||
       !reader.ReadByte(&flags) ||
       (flags & ~(kExecuted | kRefused | kReadNothing | kAsksAck | kIdle | kHasReads)) != 0 ||
       !reader.ReadLengthPrefixed(&view) || !ReadCount(&reader, 1, &count)) {
@@ -605,7 +619,7 @@ Status DecodePeerCancel(std::string_view bytes, PeerCancel* cancel) {
   RETURN_IF_ERROR(ReadVersion(&reader, "cancel"));
   uint8_t mode;
   if (!reader.ReadVarint(&cancel->id) || !ReadPartition(&reader, &cancel->partition) ||
-      !reader.ReadByte(&mode) || mode < 1 || mode > 3 || !reader.empty()) {
+      !reader.ReadByte(&mode) || mode < 1 || mode > 4 || !reader.empty()) {
     return Bad("cancel");
   }
   cancel->mode = static_cast<PeerCancelMode>(mode);

@@ -142,6 +142,10 @@ struct PeerRequest {
   // Whether the effects in its partitions' logs are all that it does, so that a log can tell
   // whether it has run. REQUIRES: its commands have their rows.
   bool ActsOnlyInLogs() const;
+  // Whether all its commands are sent to these databases, a bit for each; and whether one of them
+  // may come to one. REQUIRES: its commands have their rows.
+  bool IsFor(uint32_t databases) const;
+  bool MayReach(uint32_t databases) const;
   bool IsOutdatedIn(uint64_t present_term) const { return term != 0 && term < present_term; }
   bool IsCommand() const {
     return type == PeerRequestType::kCommand || type == PeerRequestType::kMultiPartitionCommand;
@@ -151,6 +155,11 @@ struct PeerRequest {
            type == PeerRequestType::kMultiPartitionExec;
   }
 
+  // Makes a command or transaction one over several partitions.
+  void Widen() {
+    type = IsCommand() ? PeerRequestType::kMultiPartitionCommand
+                       : PeerRequestType::kMultiPartitionExec;
+  }
   // Sets `once_limit`, before the request is sent. `now_ms`: monotonic.
   void SetOnceLimit(int64_t now_ms, absl::FunctionRef<int64_t()> wall_ms);
   // Memory held, roughly.
@@ -167,7 +176,10 @@ enum class PeerOutcome : uint8_t {
   // To be sent again: nothing was modified, but the reply can't be confirmed; or what was, isn't
   // known to be committed, and the request is safe to repeat (PeerRequest::once).
   kLostRead = 3,
-  kUndone = 4,  // it has run, and the log lacks it (partition/reply/former_term.h). Never sent
+  // No answer yet: the write waits until its sender has the connection's earlier replies, and
+  // acknowledges this one.
+  kHeld = 4,
+  kUndone = 5,  // it has run, and the log lacks it (partition/reply/former_term.h). Never sent
 };
 
 struct PeerReply {
@@ -208,6 +220,7 @@ enum class PeerCancelMode : uint8_t {
   kGone = 1,     // the client is gone: no reply
   kTimeout = 2,  // CLIENT UNBLOCK … TIMEOUT; for a search, Presence::kDoubtful
   kError = 3,    // CLIENT UNBLOCK … ERROR
+  kRenew = 4,    // a request that waits for keys is given back, and comes again at once
 };
 
 struct PeerCancel {

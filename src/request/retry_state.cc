@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/bytes.h"
 #include "request/errors.h"
 #include "request/txn_message.h"
 
@@ -115,11 +114,6 @@ void RetryState::NoteBlocked() {
   RenewDeadline();
 }
 
-void RetryState::ExpectDigest(std::string_view digest) {
-  // The first one stands for the run that had its place in the connection's order.
-  if (digest_ == 0 && digest.size() == sizeof digest_) digest_ = LoadFixed64(digest.data());
-}
-
 void RetryState::Settle() {
   may_have_run_ = false;
   is_settled_ = true;
@@ -141,10 +135,6 @@ std::string_view RetryState::Refusal(std::string_view why) const {
 }
 
 void RetryState::Correct(const PeerRequest& request, PeerReply* reply) const {
-  if (digest_ != 0 && reply->error.empty() &&
-      LoadFixed64(DigestOfReplies(reply->replies).data()) != digest_) {
-    *reply = PeerReply::Error(kOvertaken);
-  }
   if (!may_have_run_) return;
   const bool is_one = request.IsCommand() && reply->error.empty() && reply->replies.size() == 1;
   const std::string_view bytes = is_one ? reply->replies[0] : std::string_view();

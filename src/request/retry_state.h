@@ -96,15 +96,22 @@ class RetryState {
                                      uint64_t term = 0);
   // Notes that the request waits for keys, which proves that no earlier attempt has served it.
   void NoteBlocked();
-  // Notes that a lost read has run, and the log has this digest of its reply (DigestOfReplies). It
-  // runs again, behind later writes of its connection, and only the same reply will do.
-  void ExpectDigest(std::string_view digest);
-  bool expects_digest() const { return digest_ != 0; }
 
   // ---- The time for which a multi-partition request waits for leaders. It begins at the first
   // call, and anew after a run, a wait for keys or a lost leader.
   bool MayWaitForLeaders(int64_t now_ms, int64_t timeout_ms);
   void RenewDeadline() { deadline_ms_ = 0; }
+  // An earlier request of the connection has waited in vain, and this one behind it. False: its
+  // time had begun already.
+  bool EndPatience(int64_t now_ms) {
+    if (deadline_ms_ != 0) return false;
+    deadline_ms_ = now_ms;
+    return true;
+  }
+  // The end of that time for a request that enters a lane.
+  int64_t DeadlineOr(int64_t deadline_ms) const {
+    return deadline_ms_ == 0 ? deadline_ms : deadline_ms_;
+  }
 
   // ---- The reply.
   // The error of a request that gets no further attempt. `why` says that nothing was applied.
@@ -129,7 +136,6 @@ class RetryState {
   // While may_have_run_: the ends of the two times. 0: an attempt in doubt has no such proof.
   int64_t repeat_until_ms_ = 0;
   int64_t marks_until_ms_ = 0;
-  uint64_t digest_ = 0;  // see ExpectDigest; 0: none
   bool may_have_run_ = false;
   bool is_applied_ = false;  // it has run for sure, and only its reply is unknown
   bool was_void_ = false;

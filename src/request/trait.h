@@ -41,6 +41,9 @@ enum class Trait : uint64_t {
   kChecksHealth = uint64_t{1} << 10,
   // The client has asked for the end of its connection, and may still read its replies.
   kEndsConnection = uint64_t{1} << 11,
+  // A session command that neither sees nor changes anything that other clients or the connection's
+  // earlier requests do. So it needn't wait for those (dispatch/turn.h). kOnlyEchoes implies it.
+  kKeepsToItself = uint64_t{1} << 40,
 
   // ---- The cluster
 

@@ -482,7 +482,9 @@ void Session::Resume() {
 void Session::Flush() {
   if (closing) return;
   const bool may_end = let_go_since_ms_ != 0;
-  if (may_end) connection_.HoldBack(true);
+  // A peer that has closed answers any reply with a reset, which would end its remaining requests.
+  const bool has_rest = input_ended_ && input_bytes() > 0;
+  if (may_end || has_rest) connection_.HoldBack(true);
   bool wrote = false;
   for (bool all = false; !all;) {
     out_.clear();
@@ -512,6 +514,7 @@ void Session::Flush() {
   if (may_end && wrote && IsQuiet()) close_after_reply = true;
   if (may_end && !(close_after_reply && replies.empty())) connection_.HoldBack(false);
   if (replies.empty()) {
+    NoticeSettled();
     if (close_after_reply && !MayReadToEnd()) {
       NoteMemory();
       closing = true;

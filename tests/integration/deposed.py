@@ -275,10 +275,10 @@ def without_a_leader_in_time_a_write_is_in_doubt():
 
 
 @test
-def a_request_doesnt_run_again_as_another_user_in_another_protocol_or_for_a_client_that_is_killed():
+def a_request_runs_again_as_its_user_and_in_its_protocol_but_not_for_a_client_that_is_killed():
     nodes = start(cores=1)
     with nodes[0].client(timeout=10 * PATIENCE) as c, nodes[0].client(timeout=10 * PATIENCE) as changing:
-        c("ACL", "SETUSER", "other", "on", ">secret", "~*", "+@all")
+        c("ACL", "SETUSER", "other", "on", ">secret", "~*", "+@read")
         with nodes[0].client() as killed, nodes[0].client() as admin:
             killed_id = killed("CLIENT", "ID")
             with cut_off(nodes):
@@ -287,10 +287,9 @@ def a_request_doesnt_run_again_as_another_user_in_another_protocol_or_for_a_clie
                 killed.send("SET", "second", 1)
             equal(admin("CLIENT", "KILL", "ID", killed_id), 1)
         replace_leader(nodes)
-        refusal, logged_in = c.read_n(2)
-        for reply in (refusal, changing.read_n(3)[2]):
-            assert str(reply).startswith("TRYAGAIN"), reply
-        equal([logged_in, c("MGET", "first", "second")], ["OK", [None, None]])
+        equal(c.read_n(2), ["OK", "OK"])
+        equal(changing.read_n(3)[2], [[]])
+        equal(c("MGET", "first", "second"), [b"1", None])
 
 
 @test

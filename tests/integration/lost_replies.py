@@ -113,14 +113,42 @@ def a_script_that_only_publishes_does_so_once():
 
 
 @test
-def a_long_read_is_answered_only_while_its_reply_is_the_same():
+def a_batch_that_is_read_and_trimmed_arrives():
     with two_clients() as (_, c, other, relay):
-        c("MSET", A, "a" * 500, A2, "b" * 500)
-        with replies_lost(c, other, relay, [("GET", A), ("GET", A2), ("SET", A2, "new")]):
-            wait_for("it is committed", lambda: other("GET", A2) == b"new")
-        unchanged, changed, written = c.read_n(3)
-        equal([unchanged, written], [b"a" * 500, "OK"])
-        is_error(changed, "TRYAGAIN the leader was lost with this request")
+        events = [b"event %d " % number + b"x" * 1000 for number in range(5)]
+        c("RPUSH", A, *events)
+        with replies_lost(c, other, relay, [("LRANGE", A, 0, 4), ("LTRIM", A, 5, -1)]):
+            wait_for("it is trimmed", lambda: other("LLEN", A) == 0)
+        equal(c.read_n(2), [events, "OK"])
+
+
+@test
+def a_write_waits_for_replies_that_the_log_cannot_take():
+    long = b"v" * 20_000
+    with two_clients() as (_, c, other, relay):
+        c.pipeline([("SELECT", 1), ("FLUSHDB", "MEMORY"), ("SET", A, "cached"), ("SELECT", 0)])
+        in_memory = [("SELECT", 1), ("GET", A), ("SELECT", 0)]
+        for reads, reply, is_series in (([("GET", A)], long, False), (in_memory, b"cached", False), ([("MGET", A, B)], [long, None], True)):
+            c("SET", A, long)
+            with replies_lost(c, other, relay, [*reads, *multi(("DEL", A), ("DEL", B))] if is_series else [*reads, ("DEL", A)], forwarded=2):
+                equal(other("EXISTS", A), 1)
+            replies = c.read_n(len(reads) + (4 if is_series else 1))
+            assert reply in replies, reads
+            equal(replies[-1], [1, 0] if is_series else 1)
+        c("SET", A, long)
+        equal(c.pipeline([("GET", A), ("APPEND", A, "!")] * 50)[-2:], [long + b"!" * 49, len(long) + 50])
+
+
+@test
+def the_cache_write_of_another_client_leaves_no_doubt():
+    with two_clients() as (follower, c, other, relay), follower.client() as caching:
+        caching.pipeline([("SELECT", 1), ("FLUSHDB", "MEMORY")])
+        c("SET", A, "taken")
+        with replies_lost(c, other, relay, [("SET", A, "mine", "NX"), ("RPOP", A2)]):
+            before = received(other)
+            caching.send("SET", A, "cached")
+            wait_for("the leader has it", lambda: received(other) > before)
+        equal(c.read_n(2), [None, None])
 
 
 @test

@@ -97,6 +97,7 @@ struct ListStep {
 
 struct Transaction : Call {
   std::vector<ListStep> steps;
+  std::vector<uint32_t> after = {};  // the earlier ones of its pipeline, by their positions
 };
 
 struct History {

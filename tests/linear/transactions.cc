@@ -20,11 +20,12 @@ enum class Reason {
   kBehind,  // the other one's append stands behind its own
   kFewer,   // it read less of a list than the other one
   kTime,    // it had ended when the other one began
+  kSent,    // its connection sent it first
 };
 
 struct Relation {
   Reason reason;
-  std::string_view list;  // that says so; empty for kTime
+  std::string_view list;  // that says so; empty for kTime and kSent
   std::string text;
 };
 
@@ -39,6 +40,7 @@ std::string NameOf(Reason a, Reason b) {
   if (is(Reason::kMissed, Reason::kTime)) return "an acknowledged append is missing later";
   if (is(Reason::kFewer, Reason::kTime)) return "a later read shows less than an earlier one";
   if (is(Reason::kBehind, Reason::kTime)) return "a list's order is not that of time";
+  if (b == Reason::kSent) return "a request has overtaken an earlier one of its connection";
   return "lists tell different orders";
 }
 
@@ -65,6 +67,8 @@ class Checker {
       ways_.push_back({graph_.nodes(), list});
       list->Connect(&graph_);
     }
+    ways_.push_back({graph_.nodes(), nullptr, /*are_of_connections=*/true});
+    ConnectByConnections();
     // Without time first: such a cycle says more.
     if (!FindCycles()) {
       ways_.push_back({graph_.nodes(), nullptr});
@@ -75,10 +79,11 @@ class Checker {
   }
 
  private:
-  // Where the ways of a list begin in the graph; those of time belong to none.
+  // Where the ways of a list begin in the graph; those of time and connections belong to none.
   struct Ways {
     Node first;
     const ListOrder* list;
+    bool are_of_connections = false;
   };
 
   void FindLists() {
@@ -97,6 +102,17 @@ class Checker {
     if (!fault) return true;
     report_.faults.push_back(std::move(*fault));
     return false;
+  }
+
+  void ConnectByConnections() {
+    for (Node i = 0; i < history_.size(); ++i) {
+      if (!happened_[i] || history_[i].after.empty()) continue;
+      const Node way = graph_.AddNode();
+      graph_.AddEdge(way, i);
+      for (const uint32_t earlier : history_[i].after) {
+        if (happened_[earlier]) graph_.AddEdge(earlier, way);
+      }
+    }
   }
 
   // A row of moments, one for each end: from a transaction to that of its end, and from the last
@@ -162,6 +178,9 @@ class Checker {
         std::upper_bound(ways_.begin(), ways_.end(), way,
                          [](Node node, const Ways& ways) { return node < ways.first; });
     CHECK(behind != ways_.begin());
+    if (std::prev(behind)->are_of_connections) {
+      return {Reason::kSent, {}, name + " was sent in front of " + other};
+    }
     const ListOrder* list = std::prev(behind)->list;
     if (list == nullptr) {
       const auto ns = static_cast<double>(history_[two].start - history_[one].end);

@@ -8,9 +8,9 @@
 //   TransactionReport report = CheckTransactions(history.transactions);
 //
 // What transactions read says which ones came before which others (list_order.h), and so do their
-// times. There is an order of all of them unless these relations have a cycle. After K. Kingsbury
-// and P. Alvaro, "Elle: Inferring Isolation Anomalies from Experimental Observations", 2020. This
-// takes little more time than reading the history.
+// times and connections. There is an order of all of them unless these relations have a cycle.
+// After K. Kingsbury and P. Alvaro, "Elle: Inferring Isolation Anomalies from Experimental
+// Observations", 2020. This takes little more time than reading the history.
 //
 // A transaction in doubt happened if one of its appends was read, and then all of it did. An append
 // in doubt that nobody read constrains nothing.

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "partition/reply/idle_replies.h"
+#include "request/errors.h"
 #include "script.h"
 
 namespace holdfast::sim {
@@ -31,27 +33,22 @@ Bystanders::Bystanders(Clients::Host* host, uint32_t ranges, bool spreads, uint6
 Bystanders::Asked Bystanders::Make(Kind kind, std::vector<Command> commands, std::string element) {
   Asked asked{kind, {}, std::move(element)};
   asked.request.commands = std::move(commands);
-  // No log has the reply of a request that has only read several partitions.
-  asked.request.may_be_widened = kind == Kind::kAppend || kind == Kind::kMove;
   return asked;
 }
 
 void Bystanders::Prepare(raft::NodeId node) {
-  Send(node, {Make(Kind::kUnchecked, {{"set", long_, std::string(200, 'v')}})}, /*goes_on=*/false);
+  const std::string huge(engine::IdleReplies::kMostTakenBytes + 1, 'v');
+  Send(node,
+       {Make(Kind::kUnchecked, {{"set", long_, std::string(200, 'v')}}),
+        Make(Kind::kUnchecked, {{"setnx", huge_, huge}})},
+       /*goes_on=*/false);
 }
 
 void Bystanders::Connect(raft::NodeId node) {
   if (stopped_ || asked_.size() >= kMostBystanderRequests) return;
   std::vector<Asked> pipeline;
   const uint64_t count = rng_.Chance(1, 3) ? 1 : 2 + rng_.Below(4);
-  while (pipeline.size() < count) {
-    Asked next = Draw(/*is_alone=*/count == 1);
-    // A replaced leader can't repeat a write over several partitions that a script may have passed.
-    if (next.is_script) {
-      for (Asked& earlier : pipeline) earlier.request.may_be_widened = false;
-    }
-    pipeline.push_back(std::move(next));
-  }
+  while (pipeline.size() < count) pipeline.push_back(Draw(/*is_alone=*/count == 1));
   Send(node, std::move(pipeline), /*goes_on=*/true);
 }
 
@@ -62,7 +59,9 @@ Bystanders::Asked Bystanders::Draw(bool is_alone) {
   const std::string element = "e" + std::to_string(++elements_);
   const Command append = {"rpush", list_, element};
   const Command push = {"rpush", queue_, element};
-  if (is_alone && !far_.empty() && rng_.Chance(1, 2)) {
+  if (!far_.empty() && rng_.Chance(1, 3)) {
+    if (rng_.Chance(1, 3)) return Make(Kind::kUnchecked, {{"llen", far_}});
+    if (rng_.Chance(1, 2)) return Make(Kind::kUnchecked, {{"rpush", far_, element}});
     Asked asked = Make(Kind::kAppend, {append, {"rpush", far_, element}}, element);
     asked.request.is_multi_partition = true;
     return asked;
@@ -72,16 +71,13 @@ Bystanders::Asked Bystanders::Draw(bool is_alone) {
       return Make(Kind::kAppend, {append, push}, element);
     case 1: {
       const bool pauses = rng_.Chance(1, 2);
-      const Command script = ScriptOf({append, push}, {list_, queue_}, pauses);
-      Asked asked = Make(Kind::kAppend, {script}, element);
-      asked.is_script = true;
-      return asked;
+      return Make(Kind::kAppend, {ScriptOf({append, push}, {list_, queue_}, pauses)}, element);
     }
     case 2:
     case 3:
       return Make(Kind::kLength, {{"llen", list_}});
     case 4:
-      return Make(Kind::kUnchecked, {{"get", long_}});
+      return Make(Kind::kUnchecked, {{"get", rng_.Chance(1, 2) ? long_ : huge_}});
     case 5:
       return Make(Kind::kUnchecked, {{"setnx", long_, "other"}});
     default:
@@ -121,6 +117,7 @@ void Bystanders::OnReply(const engine::ReplyAddress& address, const std::string&
 }
 
 void Bystanders::ReadLists(raft::NodeId node) {
+  first_error_.clear();
   const auto read = [](const std::string& list) {
     return Make(Kind::kUnchecked, {{"lrange", list, "0", "-1"}});
   };
@@ -148,11 +145,18 @@ std::string Bystanders::WhyNotExact() const {
   const std::vector<std::string> list = ElementsOf(asked_[asked_.size() - 2].reply);
   std::vector<std::string> moved = ElementsOf(asked_.back().reply);
   size_t appended = 0;
+  size_t moves_in_doubt = 0;
   int64_t seen = 0;  // the length that the pipeline's earlier requests have left
   for (size_t i = 0; i < asked_.size(); ++i) {
     const Asked& asked = asked_[i];
     const resp::Reply& reply = asked.reply;
     if (i == asked.first) seen = 0;
+    if (reply.is_error()) {
+      if (!engine::SaysInDoubt(reply.string)) continue;
+      if (asked.kind == Kind::kMove) ++moves_in_doubt;
+      if (asked.kind == Kind::kAppend && std::ranges::contains(list, asked.element)) ++appended;
+      continue;
+    }
     if (asked.kind == Kind::kMove && !reply.is_null() && std::erase(moved, reply.string) != 1) {
       return reply.string + " wasn't moved once";
     }
@@ -167,8 +171,8 @@ std::string Bystanders::WhyNotExact() const {
       return asked.element + " isn't where its reply says";
     }
   }
-  if (!moved.empty()) return moved[0] + " was moved without a reply";
-  return appended == list.size() ? "" : "an element was appended twice";
+  if (moved.size() > moves_in_doubt) return moved[0] + " was moved without a reply";
+  return appended == list.size() ? "" : "an element was appended twice, or although it was refused";
 }
 
 }  // namespace holdfast::sim

@@ -1,6 +1,6 @@
 // Simulated clients that know nothing of failovers: each stays at one node, and never repeats a
 // request. They run through a single fault of a leader (World::CheckFailover), and must not notice
-// it. Their pipelines stay on one partition, and mix writes, reads, transactions and scripts.
+// it. Their pipelines mix writes, reads, transactions and scripts.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +15,8 @@ class Bystanders {
  public:
   static constexpr uint64_t kAddress = UINT64_MAX - 2;  // the client in the addresses of replies
 
-  // Their keys are in the first of these `ranges`. With `spreads` a transaction that is sent alone
-  // may also write to the last one.
+  // Their keys are in the first of these `ranges`. With `spreads` they also read and write the last
+  // one.
   Bystanders(Clients::Host* host, uint32_t ranges, bool spreads, uint64_t seed);
 
   // Writes the long value that they read. Each node has to be prepared before it is connected to.
@@ -29,9 +29,10 @@ class Bystanders {
   // The first error that a client has got; empty: there was none.
   const std::string& first_error() const { return first_error_; }
 
-  // Asks for the lists. REQUIRES: idle, and stopped.
+  // Asks for the lists, and forgets the first error. REQUIRES: idle, and stopped.
   void ReadLists(raft::NodeId node);
-  // What is wrong with them; empty: nothing. REQUIRES: idle again, and there was no error.
+  // What is wrong with them; empty: nothing. Requests with errors may have run if they
+  // are in doubt. REQUIRES: idle again.
   std::string WhyNotExact() const;
 
   // Two steps of another test: a write, and when it is answered, reads that have to show it.
@@ -54,7 +55,6 @@ class Bystanders {
     raft::NodeId next_at = raft::kNoNode;  // where its connection goes on, if it does
     size_t first = 0;                      // the first request of its pipeline
     size_t end = 0;                        // the one behind the last
-    bool is_script = false;
     bool is_answered = false;
     resp::Reply reply = {};
   };
@@ -70,6 +70,7 @@ class Bystanders {
   const std::string queue_ = "queue" + tag_;
   const std::string moved_ = "moved" + tag_;
   const std::string long_ = "long" + tag_;
+  const std::string huge_ = "huge" + tag_;
   const std::string far_;     // empty: there is none
   std::vector<Asked> asked_;  // by slot
   uint64_t elements_ = 0;

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "node.h"
 #include "partition/txn/workspace.h"
-#include "request/errors.h"
 #include "request_mutants.h"
 #include "sessions.h"
 
@@ -20,6 +19,10 @@ const engine::SlotMap& Core::map() const { return node_->map(); }
 uint64_t Core::node_id() const { return node_->options().id; }
 
 uint64_t Core::author_node() const { return (node_id() << 32 | node_->disks()->boot) << 1 | 1; }
+
+uint32_t Core::DatabasesInMemory() const {
+  return node_->partition(map().first().id)->databases_in_memory();
+}
 
 std::atomic<size_t>& Core::held_bytes(uint32_t) {
   static std::atomic<size_t> bytes;  // outlives the partitions' queues
@@ -43,10 +46,6 @@ engine::Colocation Core::ColocateLeaders(const std::vector<uint32_t>&, bool requ
 }
 
 void Core::Reply(const engine::Routed& routed, engine::PeerReply&& reply) {
-  if (node_->options().mutant == Mutant::kDigestNotCompared && routed.retry.expects_digest() &&
-      reply.error == engine::kOvertaken && node_->sessions()->Repeat(routed.reply)) {
-    return;
-  }
   node_->sessions()->Answer(routed.reply, reply.TakeBytes());
 }
 

@@ -36,6 +36,7 @@ class Core final : public engine::RouteHost, public engine::PeerLinks {
   uint32_t cores() const override { return kCores; }
   const engine::WideScripts& wide_scripts() const override { return wide_scripts_; }
   bool has_caching_clients() const override { return false; }
+  uint32_t DatabasesInMemory() const override;
   std::atomic<size_t>& held_bytes(uint32_t core) override;
   uint64_t NextClientId() override { return ++clients_ * kCores + number_; }
   uint64_t NextTxnName() override { return rng_.Next(); }

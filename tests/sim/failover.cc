@@ -1,5 +1,7 @@
 // At the end of a run one leader fails, and the clients of the nodes that live (bystanders.h) must
 // not notice that, unless the world knows of something that ends the promise.
+#include <algorithm>
+#include <map>
 #include <vector>
 
 #include "raft/membership.h"
@@ -55,7 +57,10 @@ void World::CheckFailover() {
   const uint32_t partition = truth_->map().first().id;
   Machine* const leader = Leader(partition);
   const raft::Membership members = leader->node()->group(partition).membership();
-  const uint64_t term = leader->node()->group(partition).term();
+  std::map<uint32_t, uint64_t> terms;
+  for (const uint32_t id : truth_->map().partition_ids()) {
+    terms[id] = Leader(id)->node()->group(id).term();
+  }
   if (members.voters.size() < 3) return;
   const bool leader_crashes = rng_.Chance(1, 4);
   std::vector<raft::NodeId> origins;
@@ -88,15 +93,20 @@ void World::CheckFailover() {
   RunUntil(now_us_ + 50'000);
   bystanders_->Stop();
   if (!RunUntilCalm(crashes_with_fault)) return;
-  if (!bystanders_->first_error().empty()) {
-    const bool had_two_elections = Leader(partition)->node()->group(partition).term() > term + 1;
+  const bool is_unnoticed = bystanders_->first_error().empty();
+  if (!is_unnoticed) {
+    const auto had_two = [&](const auto& one) {
+      return Leader(one.first)->node()->group(one.first).term() > one.second + 1;
+    };
+    const bool had_two_elections = std::ranges::any_of(terms, had_two);
     // A leader that has started in that term can't answer the first attempt of a core without a
     // copy.
     const bool lacks_notes =
         SnapshotsInstalled() != snapshots || (has_moves() && count_gaps() != gaps);
     const bool is_busy = bystanders_->first_error().find(": BUSY ") != std::string::npos;
-    if (had_two_elections || lacks_notes || is_busy) return;
-    return report_.Violation("a client has noticed a failover: " + bystanders_->first_error());
+    if (!had_two_elections && !lacks_notes && !is_busy) {
+      return report_.Violation("a client has noticed a failover: " + bystanders_->first_error());
+    }
   }
   bystanders_->ReadLists(Leader(partition)->id());
   if (!RunUntilCalm(crashes_with_fault)) return;
@@ -106,6 +116,7 @@ void World::CheckFailover() {
   if (const std::string why = bystanders_->WhyNotExact(); !why.empty()) {
     return report_.Violation("after a failover " + why);
   }
+  if (!is_unnoticed) return;
   ++report_[Count::kFailoversUnnoticed];
   if (IsOfSendersReads(mutant_) || rng_.Chance(1, 3)) CheckForwardedReads(partition, origins);
 }

@@ -68,6 +68,8 @@ enum class Mutant : uint8_t {
   kEpochsIgnored,         // a leader runs requests behind one that it has refused
   kOvertakenRepeated,     // a request is repeated behind a later write of its connection
   kTransactionOvertakes,  // a multi-partition EXEC doesn't wait for its connection
+  kPartitionsOverlap,     // a connection's requests are under way in several lanes
+  kCoverDropped,          // a request runs at once behind an open one in another partition
   kWatchDropped,          // EXEC leaves without its watches
   kSeriesReordered,       // the last two requests of a series change places
   kSeriesLostAsNotRun,    // a write of a series that is in doubt is reported as not run
@@ -90,7 +92,9 @@ enum class Mutant : uint8_t {
   kRecallForgotten,     // a leader runs an attempt that comes behind its recall
   kRecallPassesScript,  // a recall takes effect while a script is suspended
   kEarlierNotLogged,    // a write doesn't take the earlier replies of its connection along
-  kDigestNotCompared,   // a read that runs again delivers whatever it finds
+  kWriteNotHeld,        // it runs behind a reply that is too long for that
+  kOthersNotesUntold,   // a leader tells no notes to a node with a copy
+  kDoubtForgotten,      // the write behind one in doubt doesn't wait for it
   kIdleReplyStands,     // a reply without effects is delivered before the earlier ones
   kShortNotesCount,     // a node without a copy isn't told that the leader lacks earlier notes
   kRunsInChild,         // an attempt runs in a child of its home
@@ -204,7 +208,8 @@ inline bool IsOfDistributed(Mutant mutant) {
          mutant == Mutant::kSealsWithIntents || mutant == Mutant::kLateTransactionRepeated ||
          mutant == Mutant::kSharedReceiptsNotAsked || mutant == Mutant::kAbortedNoteCounts ||
          mutant == Mutant::kMemberNotNoted || mutant == Mutant::kBytesNotCompared ||
-         mutant == Mutant::kUndoneOvertaken || IsOfDrills(mutant);
+         mutant == Mutant::kUndoneOvertaken || mutant == Mutant::kPartitionsOverlap ||
+         mutant == Mutant::kCoverDropped || mutant == Mutant::kDoubtForgotten || IsOfDrills(mutant);
 }
 inline bool IsOfSplits(Mutant mutant) {
   return (mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart) ||

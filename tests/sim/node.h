@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/hlc.h"
+#include "base/protocol.h"
 #include "base/rng.h"
 #include "config/config.h"
 #include "data/history/past_removal.h"
@@ -139,9 +140,10 @@ struct NodeOptions {
   bool spreads = false;
   bool has_histories = false;     // then they stay apart for a third of the time
   bool runs_distributed = false;  // then for two thirds, and it runs distributed transactions
-  bool has_moves = false;  // partitions live on some of the nodes, and plans name their leaders
-  bool has_notes = false;  // see PartitionHost::UsesNotes
-  bool rots = false;       // its stores go bad
+  bool has_moves = false;     // partitions live on some of the nodes, and plans name their leaders
+  bool is_impatient = false;  // it gives writes up soon, and its clients send one request at a time
+  bool has_notes = false;     // see PartitionHost::UsesNotes
+  bool rots = false;          // its stores go bad
 };
 
 inline constexpr uint64_t kHashSeed = 12345;
@@ -299,6 +301,9 @@ class Node final : public engine::PartitionHost {
   engine::ParcelSizes parcel_sizes() const override { return parcel_sizes_; }
   void TellWaiting() override { tells_waiting_ = true; }
   bool UsesNotes() const override { return options_.has_notes; }
+  bool AllRead(uint16_t version) const override {
+    return version < kProtocolWithOneOrder || options_.mutant != Mutant::kWriteNotHeld;
+  }
   uint64_t process_name() const override;
   void TellOrigins(engine::LogNews news) override;
 

@@ -85,6 +85,20 @@ std::string AsComplete(std::string_view bytes) {
   return engine::EncodePeerNotice(notice);
 }
 
+std::string WithoutOthersNotes(std::string_view bytes) {
+  engine::PeerNotice notice;
+  CHECK(engine::DecodePeerNotice(bytes, &notice).ok());
+  if (notice.notes.notes.empty()) return std::string(bytes);
+  const std::string all = std::exchange(notice.notes.notes, {});
+  data::AppendPayloadHeader(&notice.notes.notes);
+  const auto skip = [](const data::Effect&) { return Status::Ok(); };
+  const auto keep = [&notice](const data::Note& note) {
+    if (note.is_asked_for) notice.notes.notes.append(note.record);
+  };
+  CHECK(data::ForEachEffect(all, skip, keep).ok());
+  return engine::EncodePeerNotice(notice);
+}
+
 // Its sender ignores the reply that follows.
 void AnswerWithoutRound(Node* node, uint64_t link, std::string_view bytes) {
   if (engine::IsSeries(bytes)) return;
@@ -124,8 +138,15 @@ std::string DistortArrival(Node* node, uint64_t link, ItemKind kind, std::string
     world.Call(world.PeerOf(link).node,
                [recall](Node* origin) { PretendRecallIsFinal(origin, *recall); });
   }
+  // Or the leader would stand in for the origin's log.
+  if (mutant == Mutant::kNewsDropped && recall.has_value()) {
+    return engine::EncodePeerNotice({engine::PeerNotice::Type::kReceived});
+  }
   if (mutant == Mutant::kIdleReplyStands && kind == ItemKind::kReply) return WithoutIdle(bytes);
   if (mutant == Mutant::kShortNotesCount && kind == ItemKind::kNotice) return AsComplete(bytes);
+  if (mutant == Mutant::kOthersNotesUntold && kind == ItemKind::kNotice) {
+    return WithoutOthersNotes(bytes);
+  }
   return kind == ItemKind::kRequest ? DistortRequests(node, bytes) : bytes;
 }
 

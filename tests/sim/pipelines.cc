@@ -1,6 +1,7 @@
 #include "pipelines.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "request/errors.h"
@@ -34,13 +35,29 @@ void Pipelines::Next() {
   const uint64_t pause_us = rng_.Chance(1, 2) ? 1 : 1 + rng_.Below(40'000);
   for (Request& request : requests) {
     request.pause_us = rng_.Below(pause_us);
+    request.awaits_replies = rng_.Chance(1, 6);
     if (rng_.Chance(once_percent_, 100)) request.once = Unique();
     if (options_.brief_receipts && rng_.Chance(2, 3)) {
       request.keep_ms = 10 + static_cast<int64_t>(rng_.Below(500));
     }
   }
   Send(host_->AnyNode(), requests);
+  if (options_.spreads && rng_.Chance(1, 2)) Observe(requests);
   host_->After(rng_.Below(think_us_), [this] { Next(); });
+}
+
+void Pipelines::Observe(const std::vector<Request>& requests) {
+  std::vector<Request> reads;
+  for (const Request& request : requests | std::views::reverse) {
+    for (const linear::ListStep& step : request.steps) {
+      if (step.kind != linear::ListStep::Kind::kAppend || reads.size() == 3) continue;
+      AddStep(&reads.emplace_back(), step.list, /*appends=*/false);
+    }
+  }
+  if (reads.size() < 2) return;
+  host_->After(rng_.Below(rng_.Chance(1, 2) ? 5000 : 100'000), [this, reads] {
+    if (!stopped_) Send(host_->AnyNode(), reads);
+  });
 }
 
 void Pipelines::Send(raft::NodeId node, const std::vector<Request>& requests) {
@@ -136,6 +153,7 @@ void Pipelines::OnReply(const engine::ReplyAddress& address, const std::string& 
   }
   asked.outcome = linear::Outcome::kOk;
   ++(*report_)[Count::kPipelined];
+  NoteOvertaken(address.slot);
   std::vector<linear::ListStep>& steps = asked.request.steps;
   for (size_t i = 0; i < steps.size(); ++i) {
     if (!Clients::TakeStep(&steps[i], steps.size() == 1 ? reply : reply.elements.at(i))) {

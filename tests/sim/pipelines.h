@@ -23,6 +23,7 @@ class Pipelines {
     bool spreads = false;           // a request may have keys of several ranges
     bool brief_receipts = false;    // receipts may end while a request is retried
     bool runs_distributed = false;  // any request may be coordinated by another node
+    bool has_notes = false;
   };
   Pipelines(Clients::Host* host, const Options& options, uint64_t seed, Report* report);
 
@@ -43,21 +44,25 @@ class Pipelines {
     uint64_t end_us = 0;
     linear::Outcome outcome = linear::Outcome::kInDoubt;  // also without a reply
     resp::Reply reply = {};
+    bool was_overtaken = false;  // it wasn't final when a later write was answered
   };
 
   // ---- pipelines.cc
   void Next();
   void Send(raft::NodeId node, const std::vector<Request>& requests);
+  // Reads the lists that the requests append to, the last one first, at some node.
+  void Observe(const std::vector<Request>& requests);
   void AddRequests(std::vector<Request>* requests);
   // A key in the connection's range, or in any where requests may spread.
   std::string AnyKey(const std::string& name);
-  std::string Unique() { return "e" + std::to_string(++elements_); }
+  std::string Unique() { return "e" + std::to_string(++elements_) + "."; }
   void AddStep(Request* request, const std::string& list, bool appends);
   Request OnLists(uint64_t steps);
   Request OnQueues();
 
   // ---- pipelines_check.cc
   void CheckOrder(const Asked& earlier, const Asked& later);
+  void NoteOvertaken(size_t later);
   void CheckOrderOfDoubt(const Asked& earlier, const Asked& later);
   void CheckWatch(size_t at);
   void CheckQueues();

@@ -17,6 +17,10 @@ int64_t LengthBefore(const ListStep& step) {
   return step.elements == linear::kMissing ? 0 : 1 + std::ranges::count(step.elements, ',');
 }
 
+bool Appends(const Request& request) {
+  return std::ranges::contains(request.steps, ListStep::Kind::kAppend, &ListStep::kind);
+}
+
 }  // namespace
 
 void Pipelines::Violation(const std::string& what, const Asked& asked) {
@@ -32,13 +36,18 @@ void Pipelines::Violation(const std::string& what, const Asked& asked) {
 
 void Pipelines::Check() {
   std::vector<linear::Transaction> history;
+  std::vector<uint32_t> answered;  // the connection's requests so far, in the history
   for (const Asked& asked : asked_) {
+    if (&asked == &asked_[asked.first]) answered.clear();
     for (const ListStep& step : asked.request.steps) {
       if (step.kind != ListStep::Kind::kAppend) continue;
       const auto times = std::ranges::count(*lists_.at(step.list), step.elements);
       if (times > 1) Violation("a request has run twice", asked);
       if (times > 0 && asked.outcome == Outcome::kFailed)
         Violation("a refused request has run", asked);
+      if (times > 0 && asked.was_overtaken) {
+        Violation("a write has taken effect after a later one of its connection", asked);
+      }
     }
     if (asked.request.steps.empty()) continue;
     linear::Transaction& one = history.emplace_back();
@@ -48,6 +57,9 @@ void Pipelines::Check() {
                                                  : static_cast<int64_t>(asked.end_us) * 1000;
     one.outcome = asked.outcome;
     one.steps = asked.request.steps;
+    one.after = answered;
+    if (asked.outcome == Outcome::kOk)
+      answered.push_back(static_cast<uint32_t>(history.size() - 1));
   }
   if (const linear::TransactionReport serial = linear::CheckTransactions(history);
       !serial.passed()) {
@@ -82,8 +94,21 @@ void Pipelines::CheckOrder(const Asked& earlier, const Asked& later) {
   }
 }
 
-// A write in doubt takes effect before the later writes of its connection, or never. That isn't
-// promised where its partitions may have different leaders.
+// A write takes effect before the later writes of its connection, or never. For one in doubt, that
+// takes notes if they have other partitions.
+void Pipelines::NoteOvertaken(size_t later) {
+  if (!Appends(asked_[later].request)) return;
+  for (size_t i = asked_[later].first; i < later; ++i) {
+    Asked& earlier = asked_[i];
+    const bool is_answered = earlier.end_us != 0;
+    if (earlier.outcome != Outcome::kInDoubt || (is_answered && !options_.has_notes)) continue;
+    for (const ListStep& step : earlier.request.steps) {
+      if (step.kind != ListStep::Kind::kAppend) continue;
+      earlier.was_overtaken |= !host_->IsInFinalEntry(step.elements);
+    }
+  }
+}
+
 void Pipelines::CheckOrderOfDoubt(const Asked& earlier, const Asked& later) {
   if (options_.spreads || options_.runs_distributed || later.outcome != Outcome::kOk) return;
   for (const ListStep& first : earlier.request.steps) {

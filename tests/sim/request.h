@@ -20,7 +20,8 @@ struct Request {
   bool may_be_widened = true;       // it may be run as if it had keys in all partitions
   std::string once;                 // not empty: the id of ONCE
   int64_t keep_ms = engine::kKeepOnceMs;
-  uint64_t pause_us = 0;  // between this request and the connection's next one
+  bool awaits_replies = false;  // it is sent when the connection's earlier requests are answered
+  uint64_t pause_us = 0;        // between this request and the connection's next one
   // A blocking request is ended in this way, if it still waits after `cancel_us`.
   std::optional<engine::PeerCancelMode> cancel;
   uint64_t cancel_us = 0;

@@ -54,8 +54,13 @@ void Sessions::Open(std::vector<Request> requests, const ReplyAddress& address) 
 void Sessions::Dispatch(const ReplyAddress& place) {
   Session& session = sessions_.at(place.client);
   const Request& asked = session.requests[place.slot - 1];
+  std::optional<std::vector<uint32_t>> after = FindTurn(place);
+  if (!after.has_value()) {
+    session.waiting_slot = place.slot;
+    return;
+  }
   if (asked.commands[0][0] == "watch") return StartWatch(place);
-  const std::shared_ptr<engine::Operation> operation = NewOperation(place);
+  const std::shared_ptr<engine::Operation> operation = NewOperation(place, std::move(*after));
   if (engine::RetryState::Kind::Of(operation->request).blocks) {
     session.holding_slot = place.slot;
   } else {
@@ -74,6 +79,40 @@ void Sessions::Dispatch(const ReplyAddress& place) {
   DistortOperation(node_->options().mutant, operation.get());
 }
 
+// As the dispatcher has it (dispatch/turn.h).
+std::optional<std::vector<uint32_t>> Sessions::FindTurn(const ReplyAddress& place) {
+  const Session& session = sessions_.at(place.client);
+  const Request& asked = session.requests[place.slot - 1];
+  if (session.answered.size() + 1 == place.slot) return std::vector<uint32_t>();
+  const bool awaits_replies = asked.awaits_replies || node_->options().is_impatient;
+  if (awaits_replies || asked.commands[0][0] == "watch") return std::nullopt;
+  engine::OpenPartitions open;
+  for (const auto& [slot, partition] : session.open) open.Add(partition);
+  if (open.ids().empty() || node_->options().mutant == Mutant::kCoverDropped)
+    return std::vector<uint32_t>();
+  const engine::SlotMap& map = node_->map();
+  bool blocks = false;
+  bool has_other = asked.is_multi_partition;
+  std::vector<int> keys;
+  for (const Command& command : asked.commands) {
+    const std::vector<std::string_view> args(command.begin(), command.end());
+    blocks |= RowOf(args)->has(engine::kBlocking);
+    keys.clear();
+    has_other |= !FindKeys(*RowOf(args), args, &keys) || keys.empty();
+    for (const int key : keys)
+      has_other |= !open.HasNoneBut(map.OfKey(args[static_cast<size_t>(key)]).id);
+  }
+  if (!has_other) return std::vector<uint32_t>();
+  const auto leads = [&map](uint32_t id) {
+    return map.Serves(id) && map.Get(id).standing->leads() && map.Get(id).standing->family() == 0;
+  };
+  const bool may_cover =
+      !blocks && node_->forwarding(place.core).FindPipeline(place.client) == nullptr &&
+      std::ranges::all_of(map.partition_ids(), leads) && std::ranges::all_of(open.ids(), leads);
+  if (!may_cover) return std::nullopt;
+  return std::vector(std::from_range, open.ids());
+}
+
 void Sessions::DispatchNext(ReplyAddress place) {
   const std::vector<Request>& requests = sessions_.at(place.client).requests;
   if (place.slot == requests.size()) return;
@@ -82,7 +121,8 @@ void Sessions::DispatchNext(ReplyAddress place) {
   node_->options().surroundings->After(pause_us, [this, place](Node*) { Dispatch(place); });
 }
 
-std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& place) {
+std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& place,
+                                                          std::vector<uint32_t> after) {
   Session& session = sessions_.at(place.client);
   const Request& asked = session.requests[place.slot - 1];
   engine::Forwarding& home = node_->forwarding(place.core);
@@ -90,6 +130,7 @@ std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& pl
   description.client = place.client;
   description.slot = place.slot;
   description.is_pipelined = place.client % 4 != 0;
+  description.is_loose = node_->options().mutant == Mutant::kPartitionsOverlap;
   engine::PeerRequest& request = description.request;
   request.address = std::to_string(place.client);
   request.client = place.client;
@@ -118,7 +159,16 @@ std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& pl
       description.partitions = node_->map().partition_ids();
     }
   }
-  if (description.partitions.size() > 1) {
+  if (node_->options().mutant == Mutant::kDoubtForgotten && session.had_doubt) {
+    home.CancelHolding(place.client);
+  }
+  description.after = std::move(after);
+  if (!description.after.empty() && std::ranges::any_of(request.commands, [](const auto& one) {
+        return engine::RunsScript(*one.command);
+      })) {
+    description.partitions = node_->map().partition_ids();
+  }
+  if (description.partitions.size() > 1 || !description.after.empty()) {
     request.type = asked.is_transaction() ? PeerRequestType::kMultiPartitionExec
                                           : PeerRequestType::kMultiPartitionCommand;
     if (node_->options().mutant == Mutant::kTransactionOvertakes && asked.is_transaction()) {
@@ -171,9 +221,12 @@ bool Sessions::MayRunAtOnce(const ReplyAddress& place, const engine::Command& co
                             uint32_t partition) {
   engine::Forwarding& home = node_->forwarding(place.core);
   const engine::Pipeline* const pipeline = home.FindPipeline(place.client);
+  if (command.may_write() && home.IsInDoubt(place.client)) return false;
   if (place.core != 0) return pipeline == nullptr && home.Leads(partition) && rng_.Chance(1, 2);
   if (pipeline != nullptr && engine::RunsScript(command)) return false;
-  const auto lets_follow = [](const auto& one) { return one->LetsFollow(); };
+  const auto lets_follow = [partition](const auto& one) {
+    return one->LetsFollow() && one->request.partition == partition;
+  };
   return home.router().Direct(partition) &&
          (pipeline == nullptr || std::ranges::all_of(pipeline->operations, lets_follow));
 }
@@ -199,8 +252,9 @@ bool Sessions::RunsAtOnce(engine::Operation* operation) {
     operation->AdoptSuspended(partition);
   } else {
     const engine::Gate gate = DistortGate(node_->options().mutant, result);
+    Session& session = sessions_.at(place.client);
+    session.open[place.slot] = partition->id();
     if (result.has_points()) {
-      Session& session = sessions_.at(place.client);
       session.gated.insert(place.slot);
       session.runs[place.slot] = {partition->id()};
     }
@@ -221,13 +275,13 @@ bool Sessions::AdoptGatedOf(uint64_t client) {
   const auto it = sessions_.find(client);
   if (it == sessions_.end() || it->second.gated.empty()) return false;
   Session& session = it->second;
-  const bool ends_pipeline = *session.gated.rbegin() == session.requests.size();
   engine::Operation::Series series;
   for (const uint64_t slot : std::exchange(session.gated, {})) {
     series.push_back(NewOperation({session.core, client, slot}));
     session.adopted.insert(slot);
+    session.open.erase(slot);
   }
-  engine::Operation::AdoptGated(series, ends_pipeline);
+  engine::Operation::AdoptGated(series);
   return true;
 }
 
@@ -263,6 +317,8 @@ void Sessions::Answer(const ReplyAddress& place, std::string bytes) {
     return;
   }
   session.gated.erase(place.slot);
+  session.open.erase(place.slot);
+  session.had_doubt |= bytes.starts_with("-INDOUBT");
   if (mutant == Mutant::kDoubtAsTryAgain && bytes.starts_with("-INDOUBT")) {
     bytes = PeerReply::Error(engine::kTryAgain).TakeBytes();
   }
@@ -271,6 +327,10 @@ void Sessions::Answer(const ReplyAddress& place, std::string bytes) {
   address.slot += place.slot - 1;
   node_->options().surroundings->Deliver(address, std::move(bytes));
   if (session.holding_slot == place.slot) DispatchNext(place);
+  if (session.waiting_slot == session.answered.size() + 1) {
+    const ReplyAddress next{place.core, place.client, std::exchange(session.waiting_slot, 0)};
+    node_->options().surroundings->After(1, [this, next](Node*) { Dispatch(next); });
+  }
   if (session.answered.size() < session.requests.size()) return;
   finished_.insert(place.client);
   sessions_.erase(it);
@@ -306,7 +366,7 @@ void Sessions::Requeue(engine::BlockedRequest request) {
       return;
     if (request.command == nullptr) {
       if (node_->options().mutant == Mutant::kUndoneOutOfOrder && Repeat(place)) return;
-      return Answer(place, PeerReply::Error(engine::kOvertaken).TakeBytes());
+      return Answer(place, PeerReply::Error(engine::kTryAgain).TakeBytes());
     }
     CHECK(engine::IsKeyRead(*request.command));
     node_->CoreAt(0).Post(place.core, [this, place] { NewOperation(place)->Start(); });

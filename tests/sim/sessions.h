@@ -1,12 +1,13 @@
 // The connections of a simulated node. They do the dispatcher's part: a command runs at once if it
 // can, and every other request becomes a real engine::Operation. Other than the dispatcher they
-// hold a connection only for WATCH and blocking commands, and leave all other order to the
-// operations.
+// hold a connection only for WATCH, blocking commands and requests that ran at once, and leave all
+// other order to the operations.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -53,16 +54,23 @@ class Sessions {
     engine::ReplyAddress address;
     uint32_t core = 0;
     std::set<uint64_t> answered = {};
-    std::set<uint64_t> gated = {};      // they ran at once, and may have to run again
-    std::set<uint64_t> adopted = {};    // they have become operations since
-    std::map<uint64_t, Run> runs = {};  // by slot
-    uint64_t holding_slot = 0;          // the next request waits for this reply
+    std::set<uint64_t> gated = {};           // they ran at once, and may have to run again
+    std::set<uint64_t> adopted = {};         // they have become operations since
+    std::map<uint64_t, Run> runs = {};       // by slot
+    std::map<uint64_t, uint32_t> open = {};  // the partitions of those that ran at once, by slot
+    uint64_t waiting_slot = 0;               // this request waits for all earlier replies
+    bool had_doubt = false;
+    uint64_t holding_slot = 0;  // the next request waits for this reply
     std::vector<engine::WatchedKey> watched = {};
   };
 
   void Dispatch(const engine::ReplyAddress& place);
   void DispatchNext(engine::ReplyAddress place);
-  std::shared_ptr<engine::Operation> NewOperation(const engine::ReplyAddress& place);
+  // `after`: see engine::Operation::Description.
+  std::shared_ptr<engine::Operation> NewOperation(const engine::ReplyAddress& place,
+                                                  std::vector<uint32_t> after = {});
+  // The partitions that the request has to cover. Nullopt: it has to wait.
+  std::optional<std::vector<uint32_t>> FindTurn(const engine::ReplyAddress& place);
   void StartWatch(const engine::ReplyAddress& place);
   bool ReadsAsFollower(const engine::Operation& operation);
   bool MayRunAtOnce(const engine::ReplyAddress& place, const engine::Command& command,

@@ -330,6 +330,9 @@ World::World(uint64_t seed, Mutant mutant)
   MaybeAddRot(&options);
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
   options.retry_timeout_ms = 100 + static_cast<int64_t>(rng_.Below(1500));
+  options.is_impatient =
+      mutant == Mutant::kDoubtForgotten || (mutant == Mutant::kNone && seed % 46 == 14);
+  if (options.is_impatient) options.retry_timeout_ms = 20;
   options.group = RandomGroupConfig();
   options.drops_values = seed % 3 == 1;
   options.gives_way = seed % 4 == 1;
@@ -381,8 +384,18 @@ void World::AddPipelines(bool spreads, bool runs_distributed) {
     for (const auto& machine : machines_) machine->clock().SetRight();
   }
   pipelines_ = std::make_unique<Pipelines>(
-      this, Pipelines::Options{lineage_.ranges(), spreads, brief_receipts, runs_distributed},
+      this,
+      Pipelines::Options{lineage_.ranges(), spreads, brief_receipts, runs_distributed, has_notes_},
       rng_.Next(), &report_);
+}
+
+bool World::IsInFinalEntry(std::string_view text) const {
+  for (uint32_t partition = 0; partition < partitions_; ++partition) {
+    for (const auto& [index, payload] : truth_->FinalPayloads(partition)) {
+      if (payload.contains(text)) return true;
+    }
+  }
+  return false;
 }
 
 void World::AddHistories() {

@@ -164,6 +164,7 @@ class World final : public HistoryClients::Host {
   void After(uint64_t us, std::function<void()> what) override;
   void SendRequests(raft::NodeId node, const std::vector<Request>& requests,
                     const engine::ReplyAddress& address) override;
+  bool IsInFinalEntry(std::string_view text) const override;
   raft::NodeId AnyNode() override { return 1 + rng_.Below(machines_.size()); }
   raft::NodeId LeaderAt(raft::NodeId node, uint32_t range) override;
   void AtNode(raft::NodeId node, uint64_t us, std::function<void(Node*)> what) override;

@@ -156,17 +156,20 @@ constexpr Row kClientRows[] = {
     Row("client|getname", ClientGetname, 2, kNoscript | kLoading | kStale, "2.6.9", "",
         "Tells what CLIENT SETNAME has called this connection", "O(1)"),
     Row("client|setname", ClientSetname, 3, kNoscript | kLoading | kStale, "2.6.9",
-        "connection-name", "Labels this connection for CLIENT LIST and the slow log", "O(1)"),
+        "connection-name", "Labels this connection for CLIENT LIST and the slow log", "O(1)")
+        .Traits(kKeepsToItself),
     Row("client|setinfo", ClientSetinfo, 4, kNoscript | kLoading | kStale, "7.2.0",
         "<LIB-NAME libname | LIB-VER libver>",
         "Notes the name or version of this connection's library", "O(1)")
-        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+        .Tips("request_policy:all_nodes response_policy:all_succeeded")
+        .Traits(kKeepsToItself),
     Row("client|info", ClientInfo, 2, kNoscript | kLoading | kStale, "6.2.0", "",
         "Describes this connection, as a line of CLIENT LIST", "O(1)")
         .Tips("nondeterministic_output"),
     Row("client|reply", ClientReply, 3, kNoscript | kLoading | kStale, "3.2.0", "<ON | OFF | SKIP>",
         "Turns replies to this connection on or off, or skips one", "O(1)")
-        .NotOverHttp("each command has an answer"),
+        .NotOverHttp("each command has an answer")
+        .Traits(kKeepsToItself),
     Row("client|no-evict", ClientNoEvict, 3, kAdmin | kNoscript | kLoading | kStale, "7.0.0",
         "<ON | OFF>", "Exempts this connection from being closed for maxmemory-clients", "O(1)"),
     Row("client|no-touch", ClientNoTouch, 3, kNoscript | kLoading | kStale, "7.2.0", "<ON | OFF>",

@@ -252,7 +252,8 @@ constexpr Row kClientTrackingRows[] = {
         "[OPTOUT] [NOLOOP]",
         "Turns invalidations for a client's own cache on or off", "O(1); O(N*N) with N prefixes"),
     Row("client|caching", ClientCaching, 3, kNoscript | kLoading | kStale | kNoMulti, "6.0.0",
-        "<YES | NO>", "Opts the keys of the next command in or out of tracking", "O(1)"),
+        "<YES | NO>", "Opts the keys of the next command in or out of tracking", "O(1)")
+        .Traits(kKeepsToItself),
     Row("client|getredir", ClientGetredir, 2, kNoscript | kLoading | kStale, "6.0.0", "",
         "Tells which connection gets this one's invalidations", "O(1)"),
     Row("client|trackinginfo", ClientTrackinginfo, 2, kNoscript | kLoading | kStale, "6.2.0", "",

@@ -113,10 +113,7 @@ void Hello(SessionContext& ctx) {
     return;
   }
   if (options.has_name) client.name = options.name;
-  if (options.protocol != 0 && options.protocol != client.protocol) {
-    client.OvertakeKept();  // they would be answered in this one
-    client.protocol = static_cast<int>(options.protocol);
-  }
+  if (options.protocol != 0) client.protocol = static_cast<int>(options.protocol);
   // The answer comes in the protocol that was just chosen.
   resp::Writer reply(ctx.reply.out(), client.protocol);
   const std::string& zone = ctx.core.config().zone;
@@ -251,10 +248,11 @@ constexpr Row kConnectionRows[] = {
     Row("select", Select, 2, kLoading | kStale | kFast, "1.0.0", "index",
         "Chooses the database that this connection works in", "O(1)")
         .Databases(DatabaseUse::kSelects, EachNamesDatabase)
-        .InScript(SelectInScript),
+        .InScript(SelectInScript)
+        .Traits(kKeepsToItself),
     Row("quit", Quit, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "1.0.0", "",
         "Answers OK and hangs up", "O(1)")
-        .Traits(kRunsInsideMulti | kRunsWhileSubscribed | kEndsConnection)
+        .Traits(kKeepsToItself | kRunsInsideMulti | kRunsWhileSubscribed | kEndsConnection)
         .NotOverHttp(kNothingIsLeft),
     Row("reset", Reset, 1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.2.0",
         "", "Puts this connection back into the state of a new one", "O(1)")

@@ -56,13 +56,16 @@ constexpr Row kHimportRows[] = {
     Row("himport|prepare", HimportPrepare, -4, kDenyOom | kNoscript, "8.10.0",
         "fieldset-name field [field ...]",
         "Names a list of fields for HIMPORT SET on this connection", "O(N) for N fields")
-        .Tips("request_policy:all_shards"),
+        .Tips("request_policy:all_shards")
+        .Traits(kKeepsToItself),
     Row("himport|discard", HimportDiscard, 3, kNoscript, "8.10.0", "fieldset-name",
         "Forgets a fieldset of this connection", "O(log N) for N fieldsets")
-        .Tips("request_policy:all_shards"),
+        .Tips("request_policy:all_shards")
+        .Traits(kKeepsToItself),
     Row("himport|discardall", HimportDiscardall, 2, kNoscript, "8.10.0", "",
         "Forgets all fieldsets of this connection", "O(N) for N fieldsets")
-        .Tips("request_policy:all_shards"),
+        .Tips("request_policy:all_shards")
+        .Traits(kKeepsToItself),
 };
 
 }  // namespace

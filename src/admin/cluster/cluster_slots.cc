@@ -284,7 +284,8 @@ constexpr Row kClusterSlotRows[] = {
         .Tips("nondeterministic_output"),
     Row("asking", Asking, 1, kFast, "3.0.0", "",
         "Does nothing, since Holdfast never redirects with ASK", "O(1)")
-        .Acl(kAclConnection),
+        .Acl(kAclConnection)
+        .Traits(kKeepsToItself),
 };
 
 }  // namespace

@@ -180,7 +180,6 @@ void AccessControl::CheckBlocked(Client* client) const {
 // ---- Clients
 
 void AccessControl::Admit(Client* client) const {
-  client->OvertakeKept();  // it would run as another user
   client->user = users_.default_user();
   client->authenticated = client->user->LetsAnybodyIn();
   client->unrestricted = client->authenticated && client->user->unrestricted();
@@ -267,7 +266,6 @@ bool AccessControl::Authenticate(Client* client, std::string_view name, std::str
                                  std::string_view command) {
   const AclUserPtr user = Verify(*client, name, password, command);
   if (user == nullptr) return false;
-  if (client->user != user) client->OvertakeKept();
   client->user = user;
   client->authenticated = true;
   client->unrestricted = user->unrestricted();

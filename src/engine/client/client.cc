@@ -33,7 +33,14 @@ void Client::MarkDirty() {
   core->AddDirty(this);
 }
 
+void Client::NoticeSettled() {
+  if (!waits_for_others || !replies.IsSettled()) return;
+  waits_for_others = false;
+  core->ResumeLater(this);
+}
+
 void Client::FlushWhenOpen() {
+  if (!messages.empty() && messages.IsDue(this)) return MarkDirty();
   Gate gate;
   Partition* const partition = replies.blocking_partition(&gate);
   if (partition == nullptr || wake_registered) return;
@@ -144,6 +151,7 @@ bool Client::TakeFollowerSlot(uint64_t slot) {
 
 void Client::ReplyArrived(uint64_t slot, std::string_view bytes) {
   if (!follower_slots.empty()) TakeFollowerSlot(slot);
+  const bool had_pending = replies.pending_requests() > 0;
   late_reply_bytes = std::max(bytes.size(), late_reply_bytes - late_reply_bytes / 8);
   std::string refusal;
   const bool ends_wait = wait_ != nullptr && slot == wait_->slot;
@@ -154,7 +162,7 @@ void Client::ReplyArrived(uint64_t slot, std::string_view bytes) {
     bytes = refusal;
   }
   replies.Fill(slot, Take(&muted_slots, slot) ? std::string_view() : bytes);
-  if (waits_for_others && replies.pending_requests() == 0) {
+  if (waits_for_others && had_pending && replies.pending_requests() == 0) {
     waits_for_others = false;
     core->ResumeLater(this);
   }

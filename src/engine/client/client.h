@@ -13,8 +13,10 @@
 #include "access/acl_table.h"
 #include "engine/client/client_wait.h"
 #include "engine/client/field_sets.h"
+#include "engine/client/open_requests.h"
 #include "engine/client/reply_queue.h"
 #include "engine/client/subscriptions.h"
+#include "engine/client/waiting_messages.h"
 #include "engine/notify/tracking.h"
 #include "engine/route/destination.h"
 #include "request/caller.h"
@@ -181,6 +183,15 @@ class Client {
   bool closing = false;
   ReplyQueue replies;
 
+  // ---- The order of its requests (dispatch/turn.h).
+  OpenRequests open;
+  Turn turn = Turn::kNow;  // of the request that is being run
+  WaitingMessages messages;
+  // The next request is dispatched again when the earlier ones have run, and when they are settled.
+  bool waits_for_others = false;
+  // Ends that wait if they are; before its replies are written.
+  void NoticeSettled();
+
   // ---- Statistics.
   int64_t created_ms = 0;           // monotonic
   int64_t last_interaction_ms = 0;  // monotonic
@@ -193,8 +204,6 @@ class Client {
   // A follower's read (follower_slots) has been answered, or given back. False when the slot isn't
   // one of those.
   bool TakeFollowerSlot(uint64_t slot);
-  // What it has sent so far can't run again (KeptRequests::Overtake).
-  void OvertakeKept() { replies.kept().Overtake(replies.last_slot() + 1); }
   // A reply that a gate held back may leave.
   void GateOpened();
   // Has Flush called when the turn ends.
@@ -207,8 +216,6 @@ class Client {
   std::vector<uint64_t> muted_slots;     // reserved while CLIENT REPLY was off
   std::weak_ptr<void> changes_in_turn;   // see commands::Deferred::InTurn
   std::vector<uint64_t> follower_slots;  // of reads that this node is to answer as a follower
-  // The next request is dispatched again when those reads, or all earlier requests, have run.
-  bool waits_for_others = false;
   // Not 0: an operation is under way that stops others (Operation::StopsOthers), so requests have
   // to queue behind it as operations. It counts their bytes.
   size_t series_bytes = 0;
@@ -250,7 +257,7 @@ class Client {
            (field_sets == nullptr ? 0 : field_sets->bytes()) +
            (watched.empty() ? 0 : watched_bytes) +
            (tracking == nullptr ? 0 : tracking->prefix_bytes) + waiting_bytes() +
-           replies.kept().bytes();
+           replies.kept().bytes() + messages.bytes();
   }
   // Of a request that waits for keys. Its partition has the arguments, too, and the keys by name.
   size_t waiting_bytes() const {

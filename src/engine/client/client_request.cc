@@ -47,6 +47,28 @@ std::string_view UserOfOnce(const Client& client) {
   return client.user == nullptr ? std::string_view() : client.user->name();
 }
 
+// An InternalClient may bypass the dispatcher. A caching client's invalidations depend on when its
+// requests are dispatched.
+bool IsPipelined(const Client& client) {
+  return client.fd >= 0 && client.tracking == nullptr && client.core->engine().in_cluster();
+}
+
+// The node's own clients wait where they need an order.
+bool IsLoose(const Client& client, const Command* command) {
+  if (client.user == nullptr || client.asked_slots) return true;
+  return client.core->config().reads == Reads::kLocal && command != nullptr && IsKeyRead(*command);
+}
+
+std::vector<uint32_t> PartitionsToCover(const Client& client) {
+  if (client.turn != Turn::kCovers) return {};
+  return {std::from_range, client.open.partitions.ids()};
+}
+
+void NoteLocalTxn(Client* client, const ExecResult& result) {
+  client->open.partitions.NoteRun(result, *client->core);
+  client->open.has_run_here = true;
+}
+
 void NoteRunHere(Client* client, uint32_t partition, bool writes) {
   if (client->replies.open_slots() == 0) return;
   client->core->forwarding().NoteRun(client->id, partition, writes);
@@ -61,16 +83,15 @@ Operation::Description Describe(const Client& client, uint32_t partition, PeerRe
   description.client = client.id;
   description.tracks_reads = caller.reader != 0;
   description.reads_unconfirmed = caller.unconfirmed;
-  // An InternalClient may bypass the dispatcher. A caching client's invalidations depend on when
-  // its requests are dispatched.
-  description.is_pipelined =
-      client.fd >= 0 && client.tracking == nullptr && client.core->engine().in_cluster();
+  description.is_pipelined = IsPipelined(client);
+  description.is_loose = IsLoose(client, nullptr);
   return description;
 }
 
 Operation::Description Describe(const Client& client, uint32_t partition, PeerCommand&& command,
                                 uint64_t slot) {
   Operation::Description description = Describe(client, partition, PeerRequestType::kCommand);
+  description.is_loose = IsLoose(client, command.command);
   description.request.commands.reserve(1);
   description.request.commands.push_back(std::move(command));
   description.slot = slot;

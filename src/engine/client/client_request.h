@@ -56,6 +56,13 @@ void HoldFor(Client* client, Operation* operation);
 bool GoOnOrHold(Client* client, Operation* operation);
 // Sends a read to the leader, since this node can't answer it as a follower.
 void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read);
+// See Operation::Description, for both. `command`: null for a transaction.
+bool IsPipelined(const Client& client);
+bool IsLoose(const Client& client, const Command* command);
+// See Operation::Description::after; for the request that is being run.
+std::vector<uint32_t> PartitionsToCover(const Client& client);
+// Notes a local transaction that has just run for the client, under the core locks.
+void NoteLocalTxn(Client* client, const ExecResult& result);
 // See Forwarding::NoteRun.
 void NoteRunHere(Client* client, uint32_t partition, bool writes);
 // Who alone gets the answer to a request with ONCE; empty while members don't count that.

@@ -118,41 +118,32 @@ std::vector<KeptRequests::Kept> KeptRequests::TakeAll(const Client& client) {
   while (!empty()) {
     CHECK_MSG(all.empty() || all.back().place.slot <= first().place.slot,
               "kept requests aren't in the order of their replies");
-    Kept& one = all.emplace_back(Kept{first().place, std::nullopt});
-    if (one.place.slot >= overtaken_before_) one.description = DescribeFirst(client);
+    all.push_back({first().place, DescribeFirst(client)});
     DropFirst();
   }
   Clear();
   return all;
 }
 
-bool AdoptKeptRequests(Client* client, bool has_later) {
+bool AdoptKeptRequests(Client* client) {
   ReplyQueue& replies = client->replies;
   if (replies.kept().empty()) return false;
   std::vector<KeptRequests::Kept> all = replies.kept().TakeAll(*client);
   Operation::Series series;
-  bool ends_pipeline = false;
   for (auto first = all.begin(); first != all.end();) {
     const uint64_t slot = first->place.slot;
     const auto is_apart = [slot](const KeptRequests::Kept& one) { return one.place.slot != slot; };
     const std::span shared(first, std::find_if(first, all.end(), is_apart));
     first += std::ssize(shared);
     if (!replies.IsUnfilled(slot) && !SplitReplies(client, shared)) continue;
+    if (client->closing) continue;
     for (KeptRequests::Kept& one : shared) {
-      if (!one.description.has_value() || client->closing) continue;
-      Operation::Description& description = *one.description;
-      description.slot = one.place.slot;
-      const bool is_last = !has_later && &one == &all.back() && slot == replies.last_slot() &&
-                           (!client->is_held() || client->WaitsForKeysAt(slot));
-      const bool blocks = RetryState::Kind::Of(description.request).blocks;
-      // It may have to wait next time, which only a client's last request can.
-      if (blocks && !is_last && !client->WaitsForKeysAt(slot)) continue;
-      series.push_back(NewOperation(*client, std::move(description)));
-      ends_pipeline = is_last;
+      one.description.slot = one.place.slot;
+      series.push_back(NewOperation(*client, std::move(one.description)));
     }
   }
   if (series.empty()) return false;
-  Operation::AdoptGated(series, ends_pipeline);
+  Operation::AdoptGated(series);
   for (const std::shared_ptr<Operation>& one : series) HoldFor(client, one.get());
   return true;
 }

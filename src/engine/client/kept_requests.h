@@ -1,7 +1,7 @@
 // The requests of one client that ran at once in a cluster, until their replies have left. Such a
 // request has no Operation. If its partition steps down, it gets one from here, and runs again if
-// the log lacks it (partition/reply/former_term.h). It also gets one if a distributed transaction
-// has to wait for it.
+// the log lacks it (partition/reply/former_term.h). It also gets one if a request that leaves the
+// node has to wait for it.
 //
 // That is rare, so keeping a command only appends it to one buffer.
 //
@@ -66,8 +66,6 @@ class KeptRequests {
   }
   // `bytes`: what `describe` holds.
   void Keep(const Place& place, Describer describe, size_t bytes);
-  // The requests in front of this slot can't run again, since a later one may have passed them.
-  void Overtake(uint64_t slot) { overtaken_before_ = std::max(overtaken_before_, slot); }
   // The replies in front of this slot have left.
   void DropBefore(uint64_t slot);
   void Clear() {
@@ -76,7 +74,7 @@ class KeptRequests {
 
   struct Kept {
     Place place;
-    std::optional<Operation::Description> description;  // nullopt: it is overtaken
+    Operation::Description description;
   };
   std::vector<Kept> TakeAll(const Client& client);
 
@@ -133,12 +131,10 @@ class KeptRequests {
   size_t count_ = 0;
   std::list<Described> described_;
   size_t described_bytes_ = 0;
-  uint64_t overtaken_before_ = 0;
 };
 
 // Makes operations of the client's kept requests whose replies still wait; see
 // RouteHost::AdoptGated. The client is held until all are answered. Returns whether there are any.
-// `has_later`: a later request may be under way that has no place for its reply yet.
-bool AdoptKeptRequests(Client* client, bool has_later);
+bool AdoptKeptRequests(Client* client);
 
 }  // namespace holdfast::engine

@@ -1,5 +1,6 @@
 #include "engine/client/reply_queue.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -107,7 +108,7 @@ void ReplyQueue::Abandon() {
   is_begun_ = false;
   if (fresh_node_) {
     nodes_.pop_back();
-    --next_number_;
+    settled_before_ = std::min(settled_before_, --next_number_);
     if (empty()) Reset();
   } else {
     nodes_.back().bytes.resize(begin_);
@@ -299,6 +300,20 @@ SharedBytes ReplyQueue::TakeReady(std::string* out) {
     return *value;
   }
   return nullptr;
+}
+
+uint64_t ReplyQueue::FirstUnsettled() {
+  CHECK(!is_begun_);
+  settled_before_ = std::max(settled_before_, next_number_ - (nodes_.size() - head_));
+  for (; settled_before_ < next_number_; ++settled_before_) {
+    const Node& node = nodes_[nodes_.size() - (next_number_ - settled_before_)];
+    if (!node.is_settled && !IsOpen(node)) break;
+  }
+  return settled_before_;
+}
+
+void ReplyQueue::Settle(uint64_t slot) {
+  if (Node* const node = FindSlot(slot)) node->is_settled = true;
 }
 
 Partition* ReplyQueue::blocking_partition(Gate* gate) const {

@@ -66,6 +66,13 @@ class ReplyQueue {
   // points to it afterwards.
   void LoseGates(Partition* partition);
 
+  // ---- A request is *settled* when its reply waits for nothing but earlier ones.
+  // The place of the first one that isn't; above last_slot() if all are.
+  uint64_t FirstUnsettled();
+  bool IsSettled() { return empty() || FirstUnsettled() == next_number_; }
+  // The request of a reserved place counts as settled, since only its reply is missing.
+  void Settle(uint64_t slot);
+
   // ---- Requests that may have to run again (engine/client/kept_requests.h).
   KeptRequests& kept() { return kept_; }
   const KeptRequests& kept() const { return kept_; }
@@ -104,7 +111,8 @@ class ReplyQueue {
     bool is_write = false;
     bool is_muted = false;
     bool has_run = false;       // of a slot: see ReserveFor
-    size_t expected_bytes = 0;  // the same
+    bool is_settled = false;    // see Settle
+    size_t expected_bytes = 0;  // see ReserveFor
     uint32_t replies = 1;
     std::unique_ptr<SharedBytes> value;  // null, or what the last reply ends with
     Partition* partition = nullptr;
@@ -134,10 +142,11 @@ class ReplyQueue {
 
   std::vector<Node> nodes_;
   size_t head_ = 0;
-  size_t begin_ = 0;          // where in the last node's bytes the present reply began
-  bool is_begun_ = false;     // and not committed or abandoned yet
-  bool fresh_node_ = false;   // Begin made the last node
-  uint64_t next_number_ = 1;  // every node has a number; a slot is known by it
+  size_t begin_ = 0;             // where in the last node's bytes the present reply began
+  bool is_begun_ = false;        // and not committed or abandoned yet
+  bool fresh_node_ = false;      // Begin made the last node
+  uint64_t next_number_ = 1;     // every node has a number; a slot is known by it
+  uint64_t settled_before_ = 1;  // FirstUnsettled goes on at this number
   size_t bytes_ = 0;
   size_t open_slots_ = 0;
   size_t pending_requests_ = 0;

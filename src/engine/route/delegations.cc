@@ -42,14 +42,16 @@ uint64_t Delegations::TakeIds(size_t count) {
 
 void Delegations::Name(const Series& series, size_t at) {
   const Member& member = series.members[at];
+  member.routed->attempt_term = home_.TermOf(member.home);
   home_.router().verdicts().Name(member.routed, series.link);
   if (!member.is_named()) return;
   PeerRequest& request = *member.request;
   for (size_t i = at; i > 0; --i) {
     const Member& earlier = series.members[i - 1];
-    if (!earlier.is_named() || earlier.home != member.home) continue;
+    if (earlier.home != member.home) continue;
     request.to_earlier = static_cast<uint32_t>(at - (i - 1));
-    request.unanswered = static_cast<uint16_t>(earlier.request->unanswered + 1);
+    request.unanswered =
+        static_cast<uint16_t>(earlier.is_named() ? earlier.request->unanswered + 1 : 1);
     return;
   }
 }

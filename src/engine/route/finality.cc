@@ -22,7 +22,7 @@ struct AwaitedGates {
   Passage Result() const {
     if (!lost.empty() || !some_undone) return {lost};
     CHECK_MSG(!is_write || !some_open, "a transaction is final in only some of its partitions");
-    return {kTryAgain, /*is_undone=*/true, /*stands_in_part=*/some_open};
+    return {kTryAgain, /*is_undone=*/true};
   }
 };
 

@@ -24,8 +24,6 @@ struct Passage {
   std::string_view error;  // replaces the reply; empty: all have opened
   // The request has changed nothing, and may run again instead (partition/reply/former_term.h).
   bool is_undone = false;
-  // It is a read that stands in other partitions, so it can't run behind later requests.
-  bool stands_in_part = false;
 };
 
 // Calls `then` in a later task of core `home`, when each gate is open, undone or lost.

@@ -6,8 +6,10 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
+#include "base/protocol.h"
 #include "engine/route/txn_queue.h"
 #include "partition/partition.h"
+#include "request/errors.h"
 
 namespace holdfast::engine {
 
@@ -58,12 +60,10 @@ void Forwarding::OnItem(uint64_t link, transport::ItemKind kind, std::string_vie
 Status Forwarding::OnReplyItem(uint64_t link, std::string_view bytes) {
   PeerReply reply;
   RETURN_IF_ERROR(DecodePeerReply(bytes, &reply));
-  if (reply.asks_ack) {
+  if (reply.asks_ack && reply.outcome != PeerOutcome::kHeld) {
     // The leader goes on with the connection's later writes, so this reply must not be dropped.
     reply.is_idle = false;
-    const uint64_t losses = router_.LossesAt(links_->PeerOf(link).node);
-    Tell(link, transport::ItemKind::kNotice,
-         EncodePeerNotice({PeerNotice::Type::kReceived, reply.id, losses}));
+    Acknowledge(link, reply.id);
   }
   if (Delegations::Owns(reply.id)) {
     delegations_.OnReply(link, std::move(reply));
@@ -90,10 +90,14 @@ Status Forwarding::OnNoticeItem(uint64_t link, std::string_view bytes) {
       OnRecall(link, notice.recall);
       break;
     case PeerNotice::Type::kNotes:
-      RETURN_IF_ERROR(router_.verdicts().OnAnswer(notice.notes, router_.next_id()));
-      OnVerdicts(notice.notes.home);
-      break;
+      return OnNotes(notice.notes);
   }
+  return Status::Ok();
+}
+
+Status Forwarding::OnNotes(const NotesAnswer& answer) {
+  RETURN_IF_ERROR(router_.verdicts().OnAnswer(answer, router_.next_id()));
+  OnVerdicts(answer.home);
   return Status::Ok();
 }
 
@@ -104,6 +108,11 @@ void Forwarding::OnRecall(uint64_t link, const Recall& recall) {
     std::optional<NotesAnswer> answer =
         home == nullptr ? std::nullopt : home->notes().TakeRecall(recall);
     if (!answer.has_value()) return;
+    if (link == 0) {
+      return there.host().Post(core, [&origin = there.host().ForwardingOf(core), answer] {
+        CHECK(origin.OnNotes(*answer).ok());
+      });
+    }
     const PeerNotice notice{.type = PeerNotice::Type::kNotes, .notes = std::move(*answer)};
     there.AtCore(core, [link, bytes = EncodePeerNotice(notice)](Forwarding& at_link) {
       // The origin asks again.
@@ -172,6 +181,7 @@ void Forwarding::LeaderChanged(uint32_t partition, bool leads) {
 
 void Forwarding::OnStepDown(Partition* partition) {
   const auto missing = std::make_shared<uint32_t>(host_->cores());
+  const uint64_t term = partition->former_term().term();
   // The partition isn't closed while it waits for this (Partition::waiting).
   const auto count = [this, partition, missing] {
     if (--*missing > 0) return;
@@ -179,7 +189,8 @@ void Forwarding::OnStepDown(Partition* partition) {
     core_->StandingChanged(partition);
   };
   for (uint32_t core = 0; core < host_->cores(); ++core) {
-    AtCore(core, [home = number_, id = partition->id(), count](Forwarding& there) {
+    AtCore(core, [home = number_, id = partition->id(), term, count](Forwarding& there) {
+      there.router_.verdicts().NoteStepDown(id, term);
       there.host().AdoptGated();
       there.router_.OnStepDown(id);
       there.host().Post(home, count);
@@ -191,6 +202,7 @@ int64_t Forwarding::Tick() {
   const int64_t wish = router_.Tick();
   server_.WatchSilentPeers();
   delegations_.JudgeLost();
+  if (!in_doubt_.empty() && !router_.verdicts().HasDoubts()) in_doubt_.clear();
   if (!delegations_.WatchFormerLeaders() && !replies_wait_) return wish;
   const int64_t soon_ms = NowMs() + Router::kRetryMs;
   return wish == 0 ? soon_ms : std::min(wish, soon_ms);
@@ -204,6 +216,7 @@ void Forwarding::CheckInvariants() const {
 
 bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {
   if (const std::shared_ptr<Operation> operation = TakeGated(place)) {
+    if (bytes->starts_with('-') && SaysInDoubt(bytes->substr(1))) NoteDoubt(place.client);
     operation->OnDelivered();
     return false;
   }
@@ -216,16 +229,16 @@ bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {
   return true;
 }
 
-bool Forwarding::RunAgain(const ReplyAddress& place, bool stands_in_part) {
+bool Forwarding::RunAgain(const ReplyAddress& place) {
   const std::shared_ptr<Operation> operation = TakeGated(place);
   if (operation == nullptr) return false;
   if (operation->blocks() && !operation->is_answered()) host_->WaitForKeys(*operation);
-  operation->OnUndone(stands_in_part);
+  operation->OnUndone();
   return true;
 }
 
 bool Forwarding::Requeue(BlockedRequest* request) {
-  if (RunAgain(request->address, /*stands_in_part=*/false)) return true;
+  if (RunAgain(request->address)) return true;
   if (const std::shared_ptr<Operation> operation = FindBlocking(request->address)) {
     operation->OnGivenBack(std::move(request->args));
     return true;
@@ -263,6 +276,7 @@ std::shared_ptr<Operation> Forwarding::TakeGated(const ReplyAddress& place) {
 }
 
 void Forwarding::CancelHolding(uint64_t client) {
+  if (FindPipeline(client) == nullptr) in_doubt_.erase(client);
   // What has run already doesn't run again for a client that is gone.
   const auto end = gated_.lower_bound({client + 1, 0});
   for (auto it = gated_.lower_bound({client, 0}); it != end; ++it) it->second->Cancel();
@@ -299,6 +313,18 @@ void Forwarding::EndPause(uint64_t client) {
 
 bool Forwarding::owes_replies() const {
   return std::ranges::any_of(pipelines_, [](const auto& one) { return one.second.is_of_peer(); });
+}
+
+bool Forwarding::NoteDoubt(uint64_t client) {
+  if (!router_.verdicts().HasDoubts()) return false;
+  in_doubt_.insert(client);
+  return true;
+}
+
+bool Forwarding::IsStillInDoubt(uint64_t client) {
+  if (!in_doubt_.contains(client)) return false;
+  if (!router_.verdicts().HasDoubts()) in_doubt_.clear();
+  return !in_doubt_.empty();
 }
 
 void Forwarding::NoteRun(uint64_t client, uint32_t partition, bool writes) {
@@ -483,6 +509,14 @@ NotesSource Forwarding::NotesOf(uint32_t partition) const {
 uint64_t Forwarding::LeaderTermOf(uint32_t partition) const {
   const PartitionStanding& standing = *host_->map().Get(partition).standing;
   return std::max(standing.leader_term(), standing.highest_led_term());
+}
+
+bool Forwarding::AnybodyJudges() const { return core_->AllRead(kProtocolWithOneOrder); }
+
+void Forwarding::Acknowledge(uint64_t link, uint64_t id) {
+  const uint64_t losses = router_.LossesAt(links_->PeerOf(link).node);
+  Tell(link, transport::ItemKind::kNotice,
+       EncodePeerNotice({PeerNotice::Type::kReceived, id, losses}));
 }
 
 size_t Forwarding::MaxItemBytes() const { return links_ == nullptr ? 0 : links_->max_item_bytes(); }

@@ -6,6 +6,7 @@
 // core only.
 #pragma once
 
+#include <absl/container/flat_hash_set.h>
 #include <absl/container/node_hash_map.h>
 
 #include <cstdint>
@@ -88,8 +89,8 @@ class Forwarding final : public RouterHost {
   // false, and leave their arguments alone, if that is left to the caller.
   bool Deliver(const ReplyAddress& place, std::string* bytes);
   bool Requeue(BlockedRequest* request);
-  // The same for a request that ran at once, and is undone. `stands_in_part`: see Passage.
-  bool RunAgain(const ReplyAddress& place, bool stands_in_part);
+  // The same for a request that ran at once, and is undone.
+  bool RunAgain(const ReplyAddress& place);
 
   // ---- The operations of a client.
   bool has_operations() const { return !pipelines_.empty(); }
@@ -111,6 +112,10 @@ class Forwarding final : public RouterHost {
   void EndPause();
   // The client has caught up with its replies, or is gone.
   void EndPause(uint64_t client);
+  // The client gets INDOUBT. Returns whether the write may yet take effect.
+  bool NoteDoubt(uint64_t client);
+  // Whether that is still so. The client's next write waits, or it might come first.
+  bool IsInDoubt(uint64_t client) { return !in_doubt_.empty() && IsStillInDoubt(client); }
   // A request of the client runs in the partition now, without the router. That has to know,
   // if it is to repeat an earlier one (RouterHost::OrderOf).
   void NoteRun(uint64_t client, uint32_t partition, bool writes);
@@ -179,6 +184,10 @@ class Forwarding final : public RouterHost {
   uint64_t AuthorNode() const override;
   uint64_t OwnOrigin() const override { return origin_; }
   NotesSource NotesOf(uint32_t partition) const override;
+  bool AnybodyJudges() const override;
+  uint32_t DatabasesInMemory() const override { return host_->DatabasesInMemory(); }
+  void RecallHere(const Recall& recall) override { OnRecall(/*link=*/0, recall); }
+  void Acknowledge(uint64_t link, uint64_t id) override;
   size_t MaxItemBytes() const override;
   void RunHere(std::shared_ptr<Routed> routed) override;
   void Fence(uint32_t partition) override;
@@ -209,7 +218,10 @@ class Forwarding final : public RouterHost {
   std::shared_ptr<Operation> NewOwn(PeerRequest request, Operation::Answer answer);
   // Wraps `done`, so that it is never called from code that is using a partition.
   Operation::Answer InLaterTask(Done done);
+  bool IsStillInDoubt(uint64_t client);
+  // Link 0: it comes from this core.
   void OnRecall(uint64_t link, const Recall& recall);
+  Status OnNotes(const NotesAnswer& answer);
   void OnLogNews(const LogNews& news);
   // Ends the lost attempts at this partition that have been closed.
   void OnVerdicts(uint32_t partition);
@@ -229,6 +241,7 @@ class Forwarding final : public RouterHost {
   absl::node_hash_map<uint64_t, Pipeline> pipelines_;  // by client; none is empty
   // See NoteGated; by client and slot, until their gates have told.
   std::map<std::pair<uint64_t, uint64_t>, std::shared_ptr<Operation>> gated_;
+  absl::flat_hash_set<uint64_t> in_doubt_;  // see NoteDoubt; by client
   PeerLinks* links_ = nullptr;
   Router router_;
   Delegations delegations_{this};

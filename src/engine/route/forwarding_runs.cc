@@ -150,9 +150,13 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
     return partition->Hold(std::move(admission), to_run_again());
   }
-  if (owed_.Holds(origin) && partition->ready() && !IsKeepAlive(request)) {
+  const auto await_delivery = [&] {
     const std::string connection = origin.Name();
-    return partition->queue().Add(connection, to_run_again(), {awaited::Delivery{connection}});
+    partition->queue().Add(connection, to_run_again(), {awaited::Delivery{connection}});
+  };
+  if (owed_.Holds(origin) && partition->ready()) {
+    // It may overtake, unless it has to wait itself.
+    if (!IsKeepAlive(request) || owed_.Find(origin.place) != nullptr) return await_delivery();
   }
   const bool is_closed = request.origin != 0 && !partition->notes().MayRun(request.attempt());
   const bool is_outdated =
@@ -160,6 +164,13 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
   const uint64_t period = is_outdated ? 0 : partition->ready_period();
   if (!guard_.Admit(request.sender->id, request.partition, request.epoch, period)) {
     return ReplyToPeer(origin.place, PeerReply::Back(PeerOutcome::kNotLeader));
+  }
+  if (partition->notes().AwaitsEarlierReplies(request)) {
+    // It comes here again when its sender has them all.
+    request.unanswered = 0;
+    owed_.OnReplyMade(origin, 0, /*may_run_again=*/true);
+    await_delivery();
+    return SendOwedReply(origin.place, PeerReply::Back(PeerOutcome::kHeld));
   }
   if (std::string why = host_->WhyRevoked(request); !why.empty()) {
     owed_.OnReplyMade(origin, why.size(), /*may_run_again=*/request.once.has_value());
@@ -234,6 +245,9 @@ void Forwarding::CancelSeries(const ReplyAddress& sender) {
 void Forwarding::CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel) {
   if (Delegations::Owns(cancel.id)) return CancelSeries(place);
   Partition* partition = host_->FindPartition(cancel.partition);
+  if (cancel.mode == PeerCancelMode::kRenew) {
+    return partition->waits().Renew(place);
+  }
   if (cancel.mode != PeerCancelMode::kGone) {
     const bool with_error = cancel.mode == PeerCancelMode::kError;
     if (partition->waits().Unblock(place, with_error) || !with_error) return;

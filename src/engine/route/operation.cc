@@ -36,12 +36,15 @@ Operation::Operation(Forwarding* home, Description&& description)
       prepare_(std::move(description.prepare)),
       is_ordered_(description.is_ordered),
       is_pipelined_(description.is_pipelined),
+      is_loose_(description.is_loose),
       is_attempt_(description.is_attempt),
       tracks_reads_(description.tracks_reads),
       reads_unconfirmed_(description.reads_unconfirmed),
       reply_slot_(description.slot),
       partition_ids_(std::move(description.partitions)),
+      after_(std::move(description.after)),
       has_unwatched_(description.has_unwatched) {
+  CHECK(after_.empty() || request.IsMultiPartition());
   CHECK(is_ordered_ ? reply.client != 0 : !is_pipelined_);
   CHECK(answer_ != nullptr || request.IsCommand());
 }
@@ -104,7 +107,7 @@ void Operation::AdoptSuspended(Partition* partition) {
   AwaitRun(partition);
 }
 
-void Operation::AdoptGated(const Series& series, bool ends_pipeline) {
+void Operation::AdoptGated(const Series& series) {
   CHECK(!series.empty());
   Forwarding& home = series.front()->home_;
   Pipeline& pipeline = home.PipelineOf(series.front()->reply.client);
@@ -119,23 +122,13 @@ void Operation::AdoptGated(const Series& series, bool ends_pipeline) {
     one->Init({});
     CHECK(!one->blocks() || behind == operations.end());
     one->Enter(State::kRunning);
-    one->is_followed_ = one != series.back() || !ends_pipeline;
     one->pipeline_ = &pipeline;
     one->place_ = operations.insert(behind, one);
     home.NoteGated(one);
   }
   for (auto it = series.front()->place_; it != operations.end(); ++it) {
-    Operation& later = **it;
-    if (later.state_ == State::kRouted) later.is_set_back = true;
-    // A script that is under way elsewhere may come to their keys, and wait for the next leader.
-    const auto is_apart = [&later](const auto& one) {
-      return one->request.IsMultiPartition() || one->request.partition != later.request.partition;
-    };
-    const bool is_script = later.IsExclusive() && !later.request.IsMultiPartition();
-    const bool is_under_way = later.number_ != 0 && !later.IsBetweenAttempts();
-    if (is_script && is_under_way && std::ranges::any_of(series, is_apart)) later.NoteRunInSeries();
+    if ((*it)->state_ == State::kRouted) (*it)->is_set_back = true;
   }
-  Renumber(&pipeline);
 }
 
 void Operation::HoldClient() {
@@ -162,11 +155,8 @@ void Operation::KeepArgs() {
 
 void Pipeline::CheckInvariants() const {
   CHECK(!operations.empty());
-  uint64_t last_number = 0;
   for (const std::shared_ptr<Operation>& one : operations) {
     CHECK(one->pipeline_ == this && *one->place_ == one);
-    CHECK(last_number < one->number_ && one->number_ <= joined);
-    last_number = one->number_;
     CHECK(one->state_ != OperationState::kNew && !one->is_answered());
     CHECK(one->borrowed_.empty());
     CHECK(one->is_attempt_ == operations.front()->is_attempt_);
@@ -185,7 +175,6 @@ void Operation::JoinPipeline() {
   // the router rely on that.
   CHECK(operations.empty() || !operations.back()->blocks());
   place_ = operations.insert(operations.end(), shared_from_this());
-  number_ = ++pipeline_->joined;
 }
 
 void Operation::LeavePipeline() {
@@ -195,20 +184,6 @@ void Operation::LeavePipeline() {
   pipeline_->operations.erase(place_);
   if (pipeline_->operations.empty()) home_.ErasePipeline(reply.client);
   pipeline_ = nullptr;
-}
-
-void Operation::Renumber(Pipeline* pipeline) {
-  const LastRun before = std::exchange(pipeline->last_in_series, {});
-  for (const std::shared_ptr<Operation>& one : pipeline->operations) {
-    const uint64_t old_number = std::exchange(one->number_, ++pipeline->joined);
-    if (old_number == 0) continue;
-    // All in front of what has run are overtaken, also those that have just joined.
-    const auto translate = [&](uint64_t last, uint64_t* to) {
-      if (last >= old_number) *to = last == old_number ? one->number_ : one->number_ + 1;
-    };
-    translate(before.write, &pipeline->last_in_series.write);
-    translate(before.any, &pipeline->last_in_series.any);
-  }
 }
 
 const Operation* Operation::Previous() const {
@@ -231,21 +206,29 @@ bool Operation::StopsOthers() const {
          (is_pipelined_ && request.type == PeerRequestType::kTransaction);
 }
 
-// A lane keeps its requests in order, and the lanes of one map have no key in common. The
-// operations before this one needn't be asked: it is routed only because they have let it follow.
+// A lane keeps its requests in order. The operations before this one needn't be asked: it is routed
+// only because they have let it follow.
 bool Operation::LetsFollow() const {
   const bool is_in_order = map_epoch_ == host_.map().epoch() && !is_set_back;
   return state_ == State::kRouted && is_in_order && !StopsOthers();
 }
 
+bool Operation::MayOverlap(const Operation& later) const {
+  if (request.IsMultiPartition() || later.request.IsMultiPartition()) return false;
+  return request.partition == later.request.partition || (is_loose_ && later.is_loose_);
+}
+
+// A blocked request is served when the leader has long forgotten the earlier replies, which its
+// note would have to take along.
 bool Operation::HasTurn() const {
   const Operation* const previous = Previous();
-  return previous == nullptr || previous->LetsFollow();
+  if (previous == nullptr) return true;
+  return previous->LetsFollow() && previous->MayOverlap(*this) && !blocks();
 }
 
 bool Operation::IsTakenAlong(State state) const {
   const Operation* const previous = Previous();
-  return previous != nullptr && previous->state_ == state && is_pipelined_ && !blocks();
+  return previous != nullptr && previous->state_ == state && !blocks();
 }
 
 void Operation::WakeNext() {
@@ -294,25 +277,44 @@ void Operation::Attempt() {
   if (cancel == PeerCancelMode::kGone) return Finish(GiveUp());
   Enter(State::kQueued);
   if (tracks_reads_ && !has_tracked_reads_) TrackReads();
+  if (FollowKeys() && request.IsMultiPartition()) {
+    return Wake(home_);  // the caller may be using a partition, and expects that no core is locked
+  }
   if (!HasTurn()) {
     was_queued_ = true;
     return;
   }
   is_paused_ = IsPaused();
   if (is_paused_) return retry.RenewDeadline();
-  if (IsOvertakenInSeries()) return Refuse(kOvertaken);
+  if (is_overtaken_ && !retry.may_have_run()) return Refuse(kOvertaken);
+  if (WaitsForDoubt()) return;
   if (request.IsMultiPartition() || is_attempt_) return AttemptMultiPartition();
-  if (host_.map().IsSealed(request.partition) && FollowsKeys()) {
-    FollowKeys();
-    // The caller may be using a partition, and expects that no core is locked.
-    if (request.IsMultiPartition()) return Wake(home_);
-  }
   if (Previous() == nullptr) {
-    if (StopsOthers() && DelegateToLeader()) return;
+    if (TakesOthersAlong()) return;
   } else if (IsExclusive()) {
     return;  // it stays queued, since it may use the partitions of the earlier ones
   }
   Submit();
+}
+
+bool Operation::WaitsForDoubt() {
+  // A repetition keeps the place of its first attempt. And an operator may be repairing the
+  // cluster.
+  if (!home_.IsInDoubt(reply.client) || !writes() || retry.may_have_run()) return false;
+  if (!request.ActsOnlyInLogs()) return false;
+  Enter(State::kWaiting);
+  const bool has_time = retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs());
+  has_time && !home_.core().draining() ? LookAgainSoon() : Refuse(kClusterDown);
+  return true;
+}
+
+void Operation::LookAgainSoon() {
+  constexpr uint64_t kLookAgainMs = 5;
+  if (std::exchange(has_timer_, true)) return;
+  host_.RunAfter(kLookAgainMs, [self = shared_from_this()] {
+    self->has_timer_ = false;
+    self->Attempt();
+  });
 }
 
 // Before the request leaves, so that a change which is committed after its read is reported.
@@ -335,13 +337,14 @@ bool Operation::FollowsKeys() const {
   return route != Route::kPartition && route != Route::kSession;
 }
 
-void Operation::FollowKeys() {
-  CHECK(state_ == State::kQueued && partitions_.empty());
+bool Operation::FollowKeys() {
+  CHECK(state_ == State::kQueued);
+  if (is_attempt_ || !host_.map().IsSealed(request.partition) || !FollowsKeys()) return false;
   partition_ids_ = PartitionsOf(host_.map(), host_.wide_scripts(), request);
+  partitions_.clear();
   request.partition = partition_ids_.front();
-  if (partition_ids_.size() == 1) return;
-  request.type = request.IsCommand() ? PeerRequestType::kMultiPartitionCommand
-                                     : PeerRequestType::kMultiPartitionExec;
+  if (partition_ids_.size() > 1) request.Widen();
+  return true;
 }
 
 void Operation::OnPrepared() {
@@ -414,11 +417,9 @@ void Operation::OnDelivered() {
   if (holds_client_) host_.Release(reply.client);
 }
 
-void Operation::OnUndone(bool stands_in_part) {
-  if (is_answered()) return;
-  CHECK(state_ == State::kRunning);
-  const bool is_last = (holds_client_ || blocks()) && !is_followed_;
-  stands_in_part && !is_last ? Refuse(kOvertaken) : Retry(Attempted::kUndone, home_.NowMs());
+void Operation::OnUndone() {
+  CHECK(state_ == State::kRunning || is_answered());
+  Retry(Attempted::kUndone, home_.NowMs());
 }
 
 void Operation::OnServed(std::string served) {
@@ -429,7 +430,7 @@ void Operation::OnServed(std::string served) {
 void Operation::OnGivenBack(OwnedArgs args) {
   CHECK(blocks());
   if (request.IsMultiPartition()) {
-    if (!is_in_key_queues_) return OnUndone(/*stands_in_part=*/false);
+    if (!is_in_key_queues_) return OnUndone();
     is_end_undone_ = true;
     return Wake(home_);
   }
@@ -537,6 +538,11 @@ void Operation::Finish(PeerReply&& result) {
   retry.Correct(request, &result);
   if (retry.may_have_run()) home_.txn_queue().NoteDoubt();
   if (is_attempt_ && pipeline_ != nullptr) NoteInSeries(result);
+  if (is_ordered_ && !is_attempt_ && !result.error.empty()) {
+    const bool is_in_doubt = SaysInDoubt(result.error) && home_.NoteDoubt(reply.client);
+    const bool is_overdue = result.error == kClusterDown || result.error == kTryAgain;
+    if (is_in_doubt || is_overdue) EndPatienceOfLater();
+  }
   End();
   const bool may_be_cached = tracks_reads_ && MayBeCached(result);
   const std::shared_ptr<const ScriptReads> reads = may_be_cached ? result.reads : nullptr;
@@ -548,6 +554,12 @@ void Operation::Finish(PeerReply&& result) {
   }
   if (may_be_cached) TrackScriptReads(reads.get());
   if (holds_client_) host_.Release(reply.client);
+}
+
+void Operation::EndPatienceOfLater() {
+  const int64_t now_ms = home_.NowMs();
+  Operation* later = Next();
+  while (later != nullptr && later->retry.EndPatience(now_ms)) later = later->Next();
 }
 
 void Operation::End() {

@@ -11,7 +11,7 @@
 // - The state changes only in Enter, by the table in operation_state.h. kAnswered is final, so a
 //   request gets one reply.
 // - An attempt starts only if the previous operation lets this one follow, or takes it along.
-// - A blocking operation is the last one of its pipeline, and shares no attempt.
+// - A blocking operation is the last one of its pipeline, and makes its attempts alone.
 // - No arguments stay borrowed after Start.
 //
 // The checks rely on two things outside this class. The node's map is replaced only under the locks
@@ -31,11 +31,13 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/check.h"
+#include "engine/route/open_partitions.h"
 #include "engine/route/operation_state.h"
 #include "engine/route/routed.h"
 #include "engine/route/verdicts.h"
@@ -52,8 +54,8 @@ class Operation;
 class RouteHost;
 
 // The operations of one connection that may still run, in the order of their requests. Each makes
-// an attempt only when the one before it can't be overtaken (Operation::LetsFollow), or together
-// with it. A blocking operation is the last one.
+// an attempt when the one before it is answered, behind it in one lane, or together with it
+// (docs/design.md#requests-keep-their-order). A blocking operation is the last one.
 struct Pipeline {
   // With more bytes of replies for another node, the rest of a series goes back. Its sender tries
   // again when it has received them.
@@ -61,9 +63,6 @@ struct Pipeline {
 
   std::list<std::shared_ptr<Operation>> operations;
   std::map<uint32_t, LaneOrder> lanes;  // by partition; see RouterHost::OrderOf
-  uint64_t joined = 0;                  // the number of the newest operation
-  // The numbers of the last operations that may have run in a series or shared transaction.
-  LastRun last_in_series;
 
   // ---- At the receiver of a series, whose attempts are the operations.
   // The place of the first reply. Its client is the link as PeerServer names it; 0: another core.
@@ -71,6 +70,9 @@ struct Pipeline {
   size_t reply_bytes = 0;  // of the replies so far, if they go to another node
   // Whether the remaining attempts have to go back, as when the sender may repeat an earlier one.
   bool is_broken = false;
+  // Whether a reply has left that may have no note. A distributed transaction wouldn't take it
+  // along.
+  bool has_unlogged_reply = false;
 
   bool is_of_peer() const { return sender.client != 0; }
   // Walks all operations; for the simulation. REQUIRES: no function of an operation is running.
@@ -97,10 +99,15 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
     uint64_t slot = 0;
     // The ids that a multi-partition request needs, in rising order. Empty: they are to be found.
     std::vector<uint32_t> partitions = {};
+    // Those in which earlier requests of the connection have run at this node, and aren't final.
+    // The request runs as a local transaction that covers them, or waits for these requests.
+    std::vector<uint32_t> after = {};
     // It takes its turn in the connection's Pipeline. REQUIRES: there is a client.
     bool is_ordered = true;
     // The connection's next requests may be dispatched before its reply, and go along with it.
     bool is_pipelined = false;
+    // It needs no order with such requests in other partitions.
+    bool is_loose = false;
     // Another operation owns the request, and has sent it here as one attempt. That one also ends
     // the request's watches.
     bool is_attempt = false;
@@ -136,8 +143,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void AdoptSuspended(Partition* partition);
   // These requests of one connection ran at once, and their replies wait for gates. They take
   // their places in the pipeline, by those of their replies. OnDelivered or OnUndone follows for
-  // each. `ends_pipeline`: the client has sent nothing behind the last one.
-  static void AdoptGated(const Series& series, bool ends_pipeline);
+  // each.
+  static void AdoptGated(const Series& series);
 
   // ---- After the start, while there is no reply: the client waits for it, or goes on.
   // Has RouteHost::Release called after the reply.
@@ -157,7 +164,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool IsExclusive() const;
   // Whether later requests of the connection have to wait for it, or to go along with it.
   bool StopsOthers() const;
-  // Whether the next one may make an attempt of its own.
+  // Whether it is in a lane, where the next request for its partition may follow it.
   bool LetsFollow() const;
   // Whether the next request should be dispatched now. REQUIRES: started, and not answered.
   bool LetsClientGoOn();
@@ -179,8 +186,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void OnPassedOn();
   // After AdoptGated: the client gets the reply by the way that it had before.
   void OnDelivered();
-  // The request has run at this node, and changed nothing. `stands_in_part`: see Passage.
-  void OnUndone(bool stands_in_part);
+  // The request has run at this node, and changed nothing.
+  void OnUndone();
   // A partition of this node has answered the blocked request, or gives it back.
   void OnServed(std::string served);
   void OnGivenBack(OwnedArgs args);
@@ -197,6 +204,12 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   friend struct Pipeline;
   using State = OperationState;
   class Waker;
+  // What has run under the core locks in one task.
+  struct LocalRuns {
+    size_t reply_bytes = 0;
+    OpenPartitions open;
+    bool is_for_memory = true;  // all of it
+  };
 
   void Enter(State next) {
     CHECK(MayFollow(state_, next));
@@ -212,11 +225,11 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void Init(Args borrowed);
   void JoinPipeline();
   void LeavePipeline();
-  // Numbers the pipeline's operations anew, after some have joined in front of others.
-  static void Renumber(Pipeline* pipeline);
   // Its neighbours in the pipeline; null: there is none.
   const Operation* Previous() const;
   Operation* Next() const;
+  // Whether the two may be in lanes at the same time, as far as their partitions go.
+  bool MayOverlap(const Operation& later) const;
   // Whether it may make an attempt of its own, as far as the order of its connection goes.
   bool HasTurn() const;
   // Whether the previous operation has begun an attempt in this state, and takes this one along.
@@ -231,13 +244,19 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // Takes the next step, if there is one. It may be called in any state after the start, so a
   // wake-up too many does no harm. It locks cores only for a multi-partition request.
   void Attempt();
+  // Waits while an earlier write of the connection is in doubt, and may yet take effect. Returns
+  // whether it does.
+  bool WaitsForDoubt();
+  // Has Attempt called in a moment.
+  void LookAgainSoon();
   void TrackReads();
   // The client has got the reply of a request that has run. `reads`: see PeerReply.
   void TrackScriptReads(const ScriptReads* reads);
   // Whether the operation takes its request to the children of a sealed partition. Otherwise the
   // request gets kReshaped, and the code that has made it sends it anew.
   bool FollowsKeys() const;
-  void FollowKeys();
+  // Does so if its partition is sealed. Returns whether it has.
+  bool FollowKeys();
   // Copies borrowed arguments into the request.
   void KeepArgs();
   // Hands the request to the router, after `prepare`.
@@ -255,6 +274,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void Refuse(std::string_view why);
   // Answers. A result that comes after the reply, as after Cancel, is dropped.
   void Finish(PeerReply&& result);
+  // The operations behind this one have waited for leaders just as long.
+  void EndPatienceOfLater();
   // Notes the reply in the series that this attempt is a member of.
   void NoteInSeries(const PeerReply& result);
   // Enters kAnswered. REQUIRES: the caller holds a reference, since the pipeline's goes.
@@ -264,9 +285,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void AttemptMultiPartition();
   // Whether this attempt must not run any more, since its sender may have given it up.
   bool MayBeSuperseded();
-  // Keeps partitions at the node where they were gathered, if the request needs one node.
-  // Runs the local transaction once the connection's earlier operations have run.
-  void RunBehindEarlier();
+  // Makes it a multi-partition request, which can cover further partitions.
+  void Widen();
   // Fills `partitions_` and `cores_`, and `partition_ids_` if that is empty.
   void FindPartitions();
   void ForgetPartitions();
@@ -287,16 +307,17 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool MayRunLocal() const;
   bool AllHaveLeaders() const;
   bool NamesKeyWithoutLeader() const;
+  // Has the connection's requests that ran at once become operations, since this one can't cover
+  // them. Returns whether it has to wait for them.
+  bool WaitsForGated();
   // Chooses the way of a request that can't run as a local transaction of this node.
   void GoElsewhere();
   // Whether this node leads the home of this named attempt, in the term that it names.
   bool IsAtItsHome() const;
-  // Whether this is a named attempt that its home doesn't let run any more. REQUIRES: LockCores.
-  bool IsClosed() const;
+  // Whether this is a named attempt that its home doesn't let run now. REQUIRES: LockCores.
+  bool IsRefusedAtHome() const;
   // Looks again in a moment, or refuses the request when its time is up.
   void WaitForLeaders();
-  // Goes on when the connection's earlier requests have reached their cores.
-  void Fence();
 
   // ---- operation_series.cc: attempts together with the next operations.
   // The slot of each key that the request names.
@@ -309,6 +330,18 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   Series SeriesOf(absl::FunctionRef<bool(Operation&)> fits);
   // Whether that node can run the request without a distributed transaction.
   bool RunsAt(raft::NodeId node);
+  // Whether all its commands are for databases in memory.
+  bool IsForMemory() const;
+  // Whether a plain command is better off in a distributed transaction than waiting for it.
+  bool IsWorthSharing() const;
+  // Whether it has all these partitions anyway, or can cover them in a local transaction at that
+  // node. REQUIRES: RunsAt.
+  bool MayCover(std::span<const uint32_t> ids, raft::NodeId node);
+  // The same operations, as far as that node can run them under one home.
+  Series SeriesAt(raft::NodeId node);
+  // Begins an attempt together with the requests behind it, if these have other partitions. Returns
+  // whether it has. REQUIRES: it is the first operation, and has one partition.
+  bool TakesOthersAlong();
   // Puts the attempt off once, so that the requests that have come with this one are dispatched.
   // Returns whether it did.
   bool YieldsToPipeline();
@@ -317,9 +350,9 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // `runs_there`: the receiver leads all their partitions. Otherwise it coordinates them.
   bool Delegate(uint32_t partition, const Series& series, bool runs_there);
   void OnDelegated(Verdict ending);
-  // The request may have run, which earlier ones of its series have to know before they try again.
-  void NoteRunInSeries();
-  bool IsOvertakenInSeries() const;
+  // The request may have run, so the earlier ones of its series can't run again. That matters only
+  // where the log can't tell what became of them.
+  void OvertakeEarlier();
   // The partition whose leader coordinates the request while coordinators contend for slots.
   uint32_t MeetingPartition();
   // Makes the attempt as a distributed transaction, which it shares if it can.
@@ -340,8 +373,10 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // Runs this operation, and those behind it that can run at once, too.
   void RunLocalTxns();
   // Returns whether the request has run, and won't again, so that the next one may. Without
-  // `may_wait` it stays queued if it can't start. Adds the size of its replies to `reply_bytes`.
-  bool RunLocalTxn(bool may_wait, size_t* reply_bytes);
+  // `may_wait` it stays queued if it can't start.
+  bool RunLocalTxn(bool may_wait, LocalRuns* runs);
+  // Prepares a request that is to run behind these. False: it can't cover them.
+  bool Follows(const LocalRuns& runs);
   // Returns whether all partitions take the request now. Otherwise it waits, or is refused.
   bool Admit(std::span<const Request> requests, bool may_wait);
   // The error for a blocking request that an earlier attempt may have served; else empty.
@@ -353,6 +388,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void WatchLatchDeadline();
   // Lets go of what it has kept for its run: values, and closed partitions.
   void Unpin();
+  // Begins anew with its own partitions, when those that it was to cover have committed.
+  void StopCovering();
   // Waits for the keys, in the queues of all their partitions.
   void Block(const LocalTxn::Blocked& blocked);
   // Whether a partition has ended the wait for keys, so that OnServed follows. Locks the cores.
@@ -377,6 +414,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   Prepare prepare_;
   const bool is_ordered_;
   const bool is_pipelined_;
+  const bool is_loose_;
   const bool is_attempt_;
   const bool tracks_reads_;
   const bool reads_unconfirmed_;
@@ -387,20 +425,19 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   int64_t tracked_ns_ = 0;  // when that was; monotonic
   bool has_scripts_ = false;
   bool was_prepared_ = false;  // `prepare` was called, which counts as the start of its wait
-  bool has_timer_ = false;     // see WaitForLeaders
-  bool is_followed_ = false;   // see AdoptGated: it holds its client, but isn't the last request
+  bool has_timer_ = false;     // see LookAgainSoon
   uint32_t map_epoch_ = 0;     // of the map by which it was submitted to the router
   // Apart from `reply`, which another core may be reading by the time of AnswerAt.
   uint64_t reply_slot_;
   Pipeline* pipeline_ = nullptr;  // null: it is in none
   std::list<std::shared_ptr<Operation>>::iterator place_;
-  uint64_t number_ = 0;  // its position among all that have joined the pipeline, from 1 on
 
   // ---- Of a request in a series or shared transaction.
   std::vector<uint16_t> slots_;         // see Slots
   uint32_t most_members_ = UINT32_MAX;  // see Coordinator::Result
   bool was_queued_ = false;             // it has waited for an earlier operation
   bool is_paused_ = false;              // it waits for EndPause
+  bool is_overtaken_ = false;           // see OvertakeEarlier
   bool has_yielded_ = false;            // see YieldsToPipeline
   bool has_delegated_ = false;          // it was the first of a series, which it is only once
 
@@ -410,8 +447,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // The object of each of `partition_ids_`, valid while the map has it. Empty: they are to be
   // found.
   std::vector<Partition*> partitions_;
-  std::vector<uint32_t> cores_;  // of `partitions_`, in rising order, each once
-  uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
+  std::vector<uint32_t> cores_;       // of `partitions_`, in rising order, each once
+  std::vector<uint32_t> after_;       // see Description
   bool needs_one_node_ : 1 = false;   // a distributed attempt has found that
   bool has_lost_lead_ : 1 = false;    // see MayBeSuperseded
   bool awaits_latches_ : 1 = false;   // see AwaitLatches

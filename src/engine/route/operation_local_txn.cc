@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/hash.h"
+#include "engine/route/destination.h"
 #include "engine/route/finality.h"
 #include "engine/route/forwarding.h"
 #include "engine/route/operation.h"
@@ -34,32 +35,39 @@ void Operation::LockCores() {
   host_.LockCores(cores_);
 }
 
-// Operations that run in one task run under the same leaders, so none is committed without the
-// earlier ones in its partitions. The others wait until these are answered, since one of these may
-// have to run again.
+// Operations that run in one task run under the same leaders, and each covers the earlier ones. The
+// others wait until these are answered, since one of these may have to run again.
 void Operation::RunLocalTxns() {
-  CHECK(HasTurn());
+  CHECK(Previous() == nullptr);
   constexpr int64_t kLongestMs = 5;
   const int64_t until_ms = Next() == nullptr ? 0 : home_.NowMs() + kLongestMs;
-  const bool is_first = Previous() == nullptr;
   const size_t most_bytes = is_attempt_ ? Pipeline::kMostReplyBytes : SIZE_MAX;
-  size_t reply_bytes = 0;
-  const bool has_run = RunLocalTxn(/*may_wait=*/true, &reply_bytes);
-  if (!has_run || !is_first) return;
+  LocalRuns runs;
+  if (!RunLocalTxn(/*may_wait=*/true, &runs)) return;
   for (Operation* next = Next(); next != nullptr; next = next->Next()) {
-    if (reply_bytes > most_bytes || home_.NowMs() >= until_ms) return;
-    // A client's request on one partition goes through its lane. One with `answer_gated` has no
-    // place for its reply yet.
-    const bool runs_this_way = is_attempt_ || next->request.IsMultiPartition();
-    if (!runs_this_way || next->answer_gated_ != nullptr) return;
-    if (!next->MayGoAlong() || !next->RunsAt(host_.node_id())) return;
+    if (runs.reply_bytes > most_bytes || home_.NowMs() >= until_ms) return;
+    // One with `answer_gated` has no place for its reply yet.
+    if (next->answer_gated_ != nullptr || !next->MayGoAlong()) return;
+    if (!next->RunsAt(host_.node_id()) || !next->Follows(runs)) return;
     CHECK(next->IsTakenAlong(State::kRunning));
     const std::shared_ptr<Operation> kept = next->shared_from_this();  // in case it is refused
-    if (!next->RunLocalTxn(/*may_wait=*/false, &reply_bytes)) return;
+    if (!next->RunLocalTxn(/*may_wait=*/false, &runs)) return;
   }
 }
 
-bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
+bool Operation::Follows(const LocalRuns& runs) {
+  const bool covers = !runs.is_for_memory || !IsForMemory();
+  const std::span<const uint32_t> open = covers ? runs.open.ids() : std::span<const uint32_t>();
+  // Only an attempt can run here without a local transaction.
+  const bool is_alone = is_attempt_ && !request.IsMultiPartition();
+  if (is_alone && std::ranges::includes(partition_ids_, open)) return true;
+  if (!MayCover(open, host_.node_id())) return false;
+  after_.assign(open.begin(), open.end());
+  Widen();
+  return true;
+}
+
+bool Operation::RunLocalTxn(bool may_wait, LocalRuns* runs) {
   CHECK(state_ == State::kQueued);
   if (may_wait) Enter(State::kWaiting);
   std::vector<Request> requests;
@@ -69,7 +77,7 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   }
   LockCores();
   // From here on only this thread uses the partitions. Admit finds out whether they still lead.
-  if (IsClosed() || (!is_in_key_queues_ && IsLate(request))) {
+  if (IsRefusedAtHome() || (!is_in_key_queues_ && IsLate(request))) {
     if (may_wait) GiveBack();
     return false;
   }
@@ -90,15 +98,15 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   caller.unconfirmed = reads_unconfirmed_;
   caller.in_transaction = !request.IsCommand();
   caller.retry = is_in_key_queues_;
-  if (Previous() != nullptr) {
-    for (const uint32_t id : partition_ids_) home_.NoteRun(reply.client, id, writes());
-  }
   const auto own = std::ranges::find(partitions_, &home_.core(), &Partition::host);
   Partition* const first = own == partitions_.end() ? partitions_.front() : *own;
   std::vector<std::string> replies;
   const auto local_txn =
       request.IsMultiPartition() ? std::make_shared<LocalTxn>(partitions_, first) : nullptr;
   CHECK(local_txn != nullptr || (is_attempt_ && partitions_.size() == 1));
+  for (const uint32_t id : after_) local_txn->Use(local_txn->WithId(id));
+  // Then this request's reply and those of the next ones can wait at one gate of this core.
+  if (!after_.empty() && writes()) local_txn->Use(first);
   const ExecResult result =
       request.type == PeerRequestType::kCommand
           ? first->Execute(requests[0], caller, {}, &replies.emplace_back())
@@ -106,7 +114,7 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   Unpin();
   if (result.blocked) {
     CHECK(blocks() && local_txn != nullptr);
-    Block(local_txn->TakeBlocked());
+    after_.empty() ? Block(local_txn->TakeBlocked()) : StopCovering();
     return false;
   }
   LeaveKeyQueues();
@@ -122,8 +130,11 @@ bool Operation::RunLocalTxn(bool may_wait, size_t* reply_bytes) {
   }
   Enter(State::kRunning);
   const bool may_run_again = result.has_points() && !is_attempt_;
-  if (!is_pipelined_ && !may_run_again) LeavePipeline();
-  for (const std::string& one : replies) *reply_bytes += one.size();
+  if (Next() != nullptr) {
+    for (const std::string& one : replies) runs->reply_bytes += one.size();
+    runs->open.NoteRun(result, home_.core());
+    runs->is_for_memory &= IsForMemory();
+  }
   OnRun(first, /*is_home=*/true, result, std::move(replies));
   if (may_run_again && !is_answered() && pipeline_ == nullptr) JoinPipeline();
   // A request with ONCE that has written nothing has no receipt, and may be repeated (EndsSeries).
@@ -250,6 +261,25 @@ void Operation::Unpin() {
 
 // ---- Waiting for keys
 
+// Only a request on one partition is served in the order of arrival.
+void Operation::StopCovering() {
+  KeepArgs();
+  std::vector<PartitionGate> gates;
+  for (Partition* const partition : partitions_) {
+    const Gate gate{.index = partition->memory_end()};
+    if (!partition->IsOpen(gate)) gates.push_back({partition, gate});
+  }
+  after_.clear();
+  ForgetPartitions();
+  request.type = PeerRequestType::kCommand;
+  partition_ids_ = PartitionsOf(host_.map(), host_.wide_scripts(), request);
+  request.partition = partition_ids_.front();
+  if (partition_ids_.size() > 1) request.Widen();
+  Enter(State::kPreparing);
+  WhenGatesOpen(home_, reply.core, gates, /*is_write=*/false,
+                [self = shared_from_this()](const Passage&) { self->OnPrepared(); });
+}
+
 // The request waits for each key in that key's partition. One of these also ends the wait when its
 // time is up, or when the client wants that: the first, or with ONCE the one that keeps the reply.
 void Operation::Block(const LocalTxn::Blocked& blocked) {
@@ -361,7 +391,7 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
   }
   // Only Finish can correct a reply for an earlier attempt.
   const bool may_repeat = result.repeat == Repeat::kAtNextLeader;
-  const bool is_last_word = !may_repeat && !retry.may_have_run() && !retry.expects_digest();
+  const bool is_last_word = !may_repeat && !retry.may_have_run();
   if (is_home && is_last_word && answer_gated_ != nullptr) {
     if (is_answered()) return;
     CHECK(state_ == State::kRunning);
@@ -382,7 +412,7 @@ void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
     } else if (may_repeat) {
       self->Retry(Attempted::kNotRun, self->home_.NowMs());
     } else if (passage.is_undone) {
-      self->OnUndone(passage.stands_in_part);
+      self->OnUndone();
     } else {
       self->Finish(lost.empty() ? std::move(outcome) : PeerReply::Error(lost));
     }

@@ -47,19 +47,7 @@ void Operation::AttemptMultiPartition() {
   const Router& router = home_.router();
   const auto is_busy = [&router](uint32_t id) { return router.busy(id); };
   if (!router.idle() && std::ranges::any_of(partition_ids_, is_busy)) return WaitForLeaders();
-  Previous() == nullptr ? RunLocalTxns() : RunBehindEarlier();
-}
-
-void Operation::RunBehindEarlier() {
-  const Router& router = home_.router();
-  // An earlier request that is sent again after the fence begins a new epoch of its lane, and
-  // needs another fence.
-  uint64_t epochs = 0;
-  for (const uint32_t id : partition_ids_) epochs += router.epoch(id);
-  if (epochs == fenced_epochs_) return RunLocalTxns();
-  if (!router.idle()) return;  // a fence says nothing of other nodes, so it stays queued
-  fenced_epochs_ = epochs;
-  Fence();
+  RunLocalTxns();
 }
 
 // The sender of an attempt may give it up once the link breaks or another node leads. Then later
@@ -78,6 +66,13 @@ bool Operation::MayBeSuperseded() {
   return has_lost_lead_ && home_.NowMs() - retry.began_ms() >= request.once->keep_ms;
 }
 
+void Operation::Widen() {
+  // A script may use all partitions then.
+  ForgetPartitions();
+  request.Widen();
+  FindPartitions();
+}
+
 void Operation::FindPartitions() {
   CHECK(partitions_.empty() && !is_in_key_queues_);
   CHECK(request.IsMultiPartition() || is_attempt_);
@@ -90,6 +85,9 @@ void Operation::FindPartitions() {
   }
   // The home of a named attempt gets its note, even if it has none of its keys.
   if (request.origin != 0) AddPartitions({request.partition}, &partition_ids_);
+  // Those that are sealed have decided all their requests.
+  std::erase_if(after_, [this](uint32_t id) { return !host_.map().Serves(id); });
+  if (!after_.empty()) AddPartitions(after_, &partition_ids_);
   // A partition of this core is added so that the commands can run here. A blocking request gets
   // none, since it would depend on that partition during its whole wait. Nor does a request that
   // gathers its partitions at one node, which would copy it.
@@ -100,7 +98,6 @@ void Operation::FindPartitions() {
   CHECK(std::ranges::adjacent_find(partition_ids_, std::greater_equal()) == partition_ids_.end());
   Unpin();
   cores_.clear();
-  fenced_epochs_ = 0;
   partitions_.reserve(partition_ids_.size());
   cores_.reserve(partition_ids_.size());
   const SlotMap& map = host_.map();
@@ -124,6 +121,7 @@ void Operation::ForgetPartitions() {
 void Operation::NeedOneNode(std::vector<uint32_t> needed) {
   needs_one_node_ = true;
   retry.RenewDeadline();
+  if (!request.IsMultiPartition() && !is_attempt_) return;  // its lane takes it to one node
   const auto serves = [this](uint32_t id) { return host_.map().Serves(id); };
   if (!std::ranges::all_of(partition_ids_, serves) || Family() == 0) return;
   const bool may_undo = request.watched.empty();
@@ -200,9 +198,21 @@ bool Operation::NamesKeyWithoutLeader() const {
   });
 }
 
+bool Operation::WaitsForGated() {
+  const bool has_adopted = !is_attempt_ && is_ordered_ && host_.AdoptGatedOf(reply.client);
+  return has_adopted && (pipeline_ == nullptr || Previous() != nullptr);
+}
+
 void Operation::GoElsewhere() {
   KeepArgs();
   Unpin();
+  if (!after_.empty() && host_.in_cluster()) {
+    after_.clear();
+    ForgetPartitions();
+    FindPartitions();
+    if (!WaitsForGated()) Wake(home_);
+    return;
+  }
   const auto leader_of = [this](uint32_t id) { return host_.map().Get(id).standing->leader(); };
   const raft::NodeId leader = leader_of(partition_ids_.front());
   const bool is_colocated =
@@ -225,15 +235,11 @@ void Operation::GoElsewhere() {
   // Only the client's node forwards a request. It also coordinates a blocking one, since it may
   // have to end it.
   if (is_attempt_ && (is_forwarded || blocks())) return GiveBack();
+  if (pipeline_ != nullptr && pipeline_->has_unlogged_reply && writes()) return GiveBack();
   LeaveKeyQueues();
-  if (Previous() != nullptr) return;  // it stays queued
-  if (is_distributed) {
-    // Its steps outlast a change of leaders, so it also waits for earlier requests that ran at
-    // once.
-    const bool has_adopted = !is_attempt_ && is_ordered_ && host_.AdoptGatedOf(reply.client);
-    if (has_adopted && (pipeline_ == nullptr || Previous() != nullptr)) return;
-    return Coordinate();
-  }
+  // Its steps outlast a change of leaders, so it also waits for earlier requests that ran at once.
+  if (is_distributed && WaitsForGated()) return;
+  if (is_distributed) return Coordinate();
   request.partition = partition_ids_.front();
   if (!blocks() && DelegateToLeader()) return;
   Submit();
@@ -244,15 +250,15 @@ bool Operation::IsAtItsHome() const {
   return host_.map().Serves(id) && home_.TermOf(id) == request.term && home_.Leads(id);
 }
 
-bool Operation::IsClosed() const {
+bool Operation::IsRefusedAtHome() const {
   if (request.origin == 0) return false;
   const auto home = std::ranges::find(partitions_, request.partition, &Partition::id);
   CHECK(home != partitions_.end());
-  return !(*home)->notes().MayRun(request.attempt());
+  Notes& notes = (*home)->notes();
+  return !notes.MayRun(request.attempt()) || notes.AwaitsEarlierReplies(request);
 }
 
 void Operation::WaitForLeaders() {
-  constexpr uint64_t kLookAgainMs = 5;
   Enter(State::kWaiting);
   if (has_timer_) return;
   // A request that waits for keys has no deadline, as long as its partitions have leaders.
@@ -267,13 +273,7 @@ void Operation::WaitForLeaders() {
     }
   }
   const bool holds_up_shutdown = home_.core().draining() && !is_in_key_queues_;
-  if (has_time && !holds_up_shutdown) {
-    has_timer_ = true;
-    return host_.RunAfter(kLookAgainMs, [self = shared_from_this()] {
-      self->has_timer_ = false;
-      self->Attempt();
-    });
-  }
+  if (has_time && !holds_up_shutdown) return LookAgainSoon();
   if (is_attempt_) return GiveBack();
   if (!AllHaveLeaders()) return Refuse(kClusterDown);
   if (home_.core().draining()) return Refuse(kTryAgain);
@@ -289,23 +289,6 @@ void Operation::GiveBack() {
   back.executed = !is_in_key_queues_;
   LeaveKeyQueues();
   Finish(std::move(back));
-}
-
-// Earlier operations may still be on their way to other cores. They have run, or are in their
-// partitions' queues, when a message has gone there and back.
-void Operation::Fence() {
-  CHECK(!cores_.empty());
-  Enter(State::kPreparing);
-  const auto missing = std::make_shared<size_t>(cores_.size());
-  for (const uint32_t core : cores_) {
-    host_.Post(core,
-               [&there = host_.ForwardingOf(core).host(), self = shared_from_this(), missing] {
-                 there.Post(self->reply.core, [self, missing] {
-                   --*missing;
-                   if (*missing == 0) self->OnPrepared();
-                 });
-               });
-  }
 }
 
 }  // namespace holdfast::engine

@@ -23,13 +23,10 @@ bool IsLight(const PeerCommand& one) {
   return is_fast_on_string || command.has(kNeedsLittle);
 }
 
-// A write takes only those earlier replies into the log that have the same home.
-uint32_t HomeAmong(std::span<const uint32_t> partitions,
-                   std::span<const Delegations::Member> earlier) {
-  const bool shares_one =
-      !earlier.empty() && std::ranges::count(partitions, earlier.back().home) > 0;
-  return shares_one ? earlier.back().home : partitions.front();
-}
+// A distributed transaction takes so many round trips more than a request in a lane.
+constexpr size_t kDistributedTrips = 3;
+// So many plain commands for one lane are worth a round trip of their own.
+constexpr size_t kLongRun = 16;
 
 }  // namespace
 
@@ -57,8 +54,11 @@ bool Operation::MayShare() {
 
 // These are the reasons for which an attempt of its own would wait or be refused, too.
 bool Operation::MayGoAlong() {
-  if (!is_pipelined_ || state_ != State::kQueued || cancel.has_value()) return false;
-  if (IsPaused() || IsOvertakenInSeries()) return false;
+  // On a single node, requests queue only at a split or merge.
+  if (!is_pipelined_ && host_.in_cluster()) return false;
+  if (state_ != State::kQueued || cancel.has_value()) return false;
+  if (IsPaused() || is_overtaken_ || home_.IsInDoubt(reply.client)) return false;
+  FollowKeys();
   if (retry.may_have_run() && !retry.MayBegin(home_.NowMs())) return false;
   return MayShare() && host_.WhyRevoked(request).empty() && !MayBeSuperseded();
 }
@@ -80,7 +80,12 @@ Operation::Series Operation::SeriesOf(absl::FunctionRef<bool(Operation&)> fits) 
     series.push_back(next->shared_from_this());
   }
   // Plain commands at the end cost less in their lanes.
-  while (series.size() > 1 && !series.back()->StopsOthers()) series.pop_back();
+  size_t end = series.size();
+  const auto fits_lane = [&series](const Operation& one) {
+    return !one.StopsOthers() && one.MayOverlap(*series.back());
+  };
+  while (end > 1 && fits_lane(*series[end - 1])) --end;
+  if (series[end - 1]->StopsOthers() || series.size() - end >= kLongRun) series.resize(end);
   return series;
 }
 
@@ -98,6 +103,59 @@ bool Operation::RunsAt(raft::NodeId node) {
   if (!std::ranges::all_of(partition_ids_, is_there) || !MayRunLocal()) return false;
   // The keys of an attempt on one partition may have been split since it was sent.
   return request.IsMultiPartition() || partition_ids_.size() == 1;
+}
+
+bool Operation::IsForMemory() const { return request.IsFor(host_.DatabasesInMemory()); }
+
+// A write to memory would have to wait for the disks.
+bool Operation::IsWorthSharing() const {
+  return std::ranges::all_of(request.commands, IsLight) && !(writes() && IsForMemory());
+}
+
+bool Operation::MayCover(std::span<const uint32_t> ids, raft::NodeId node) {
+  const SlotMap& map = host_.map();
+  const bool has_found = request.IsMultiPartition() || is_attempt_;
+  const std::span<const uint32_t> own =
+      has_found ? std::span(partition_ids_) : std::span(&request.partition, 1);
+  if (request.IsMultiPartition() && std::ranges::includes(own, ids)) return true;
+  // See MayRunLocal.
+  const uint64_t family = map.Get(own.front()).standing->family();
+  const auto is_alike = [&](uint32_t id) {
+    if (!map.Serves(id)) return false;
+    const PartitionStanding& standing = *map.Get(id).standing;
+    return standing.leader() == node && standing.family() == family;
+  };
+  if (family == PartitionStanding::kGathered || !std::ranges::all_of(ids, is_alike)) return false;
+  return !has_scripts_ || std::ranges::all_of(map.partition_ids(), is_alike);
+}
+
+// Keys in memory go with their leader, so their requests need no common home.
+Operation::Series Operation::SeriesAt(raft::NodeId node) {
+  const bool is_for_memory = IsForMemory();
+  return SeriesOf([this, node, is_for_memory](Operation& next) {
+    if (!next.RunsAt(node) || next.IsForMemory() != is_for_memory) return false;
+    const bool is_at_home =
+        !next.request.IsMultiPartition() && next.request.partition == request.partition;
+    return is_at_home || is_for_memory || next.MayCover({&request.partition, 1}, node);
+  });
+}
+
+bool Operation::TakesOthersAlong() {
+  if (StopsOthers()) return DelegateToLeader();
+  if (Next() == nullptr || MayOverlap(*Next()) || !MayGoAlong()) return false;
+  const raft::NodeId leader = host_.map().Get(request.partition).standing->leader();
+  if (leader == raft::kNoNode) return false;
+  const size_t at_leader = SeriesAt(leader).size();
+  if (host_.in_cluster() && !needs_one_node_ && IsWorthSharing() &&
+      SeriesToShare().size() >= at_leader + kDistributedTrips) {
+    Coordinate();
+    return true;
+  }
+  if (leader != host_.node_id()) return DelegateToLeader();
+  if (at_leader == 1 || !MayCover({}, leader)) return false;
+  Widen();
+  Wake(home_);  // the caller may be using a partition, and expects that no core is locked
+  return true;
 }
 
 bool Operation::LetsClientGoOn() {
@@ -123,7 +181,7 @@ bool Operation::DelegateToLeader() {
   if (leader == raft::kNoNode || !is_pipelined_ || has_delegated_ || !MayShare()) return false;
   if (YieldsToPipeline()) return true;
   if (Next() == nullptr || !retry.MayBegin(home_.NowMs())) return false;
-  const Series series = SeriesOf([leader](Operation& next) { return next.RunsAt(leader); });
+  const Series series = SeriesAt(leader);
   return series.size() > 1 && Delegate(request.partition, series, /*runs_there=*/true);
 }
 
@@ -145,11 +203,13 @@ bool Operation::Delegate(uint32_t partition, const Series& series, bool runs_the
       size += one->request.MemoryBytes();
     }
     one->BeginAttempt(now_ms);
-    // Its home is a partition that the receiver leads.
-    const bool has_several = one->request.IsMultiPartition();
-    const uint32_t home = !runs_there   ? partition
-                          : has_several ? HomeAmong(one->partition_ids_, members)
-                                        : one->request.partition;
+    // A write takes only those earlier replies into the log that have the same home.
+    uint32_t home = partition;
+    if (runs_there && one->IsForMemory()) {
+      home = one->request.IsMultiPartition() ? one->partition_ids_.front() : one->request.partition;
+    } else if (runs_there && !one->request.IsMultiPartition() && one->request.partition != home) {
+      one->Widen();
+    }
     one->is_named = false;
     members.push_back({&one->request, one.get(), home,
                        [one](Verdict ending) { one->OnDelegated(std::move(ending)); }});
@@ -172,29 +232,31 @@ void Operation::OnDelegated(Verdict ending) {
   if (how.has_value()) {
     if (writes() && (how == Attempted::kLost || how == Attempted::kApplied)) {
       if (!is_named) home_.stats()->CountLostWrite(LostWrite::kUnnamed);
-      NoteRunInSeries();
+      OvertakeEarlier();
     }
     Retry(*how, home_.NowMs());
     if (is_answered() && retry.may_have_run()) ++home_.stats()->forwarded_in_doubt;
     return;
   }
-  if (!SaysUndone(result->error)) NoteRunInSeries();
+  if (!SaysUndone(result->error)) OvertakeEarlier();
   if (!writes() || !host_.has_caching_clients()) return Finish(std::move(*result));
   FinishAfterCaches(std::move(*result), PartitionsOf(host_.map(), host_.wide_scripts(), request));
 }
 
 void Operation::NoteInSeries(const PeerReply& result) {
   if (pipeline_->is_of_peer()) pipeline_->reply_bytes += result.ReplyBytes();
+  const bool has_note = state_ == State::kRunning && !result.is_idle && result.error.empty();
+  pipeline_->has_unlogged_reply |= !has_note;
   const bool is_full = pipeline_->reply_bytes > Pipeline::kMostReplyBytes;
   if (is_full || EndsSeries(retry.kind(), result)) pipeline_->is_broken = true;
 }
 
-void Operation::NoteRunInSeries() {
-  if (pipeline_ != nullptr) pipeline_->last_in_series.Note(number_, writes());
-}
-
-bool Operation::IsOvertakenInSeries() const {
-  return pipeline_ != nullptr && IsOvertaken(number_, pipeline_->last_in_series);
+void Operation::OvertakeEarlier() {
+  if (pipeline_ == nullptr) return;
+  for (auto it = place_; it != pipeline_->operations.begin();) {
+    --it;
+    if (std::exchange((*it)->is_overtaken_, true)) return;
+  }
 }
 
 // ---- A distributed transaction
@@ -215,7 +277,9 @@ void Operation::Coordinate() {
   const Series series = SeriesToShare();
   const bool some_write = std::ranges::any_of(series, &Operation::writes);
   // The batches of several coordinators would take turns at the same slots.
-  const bool may_delegate = some_write && !is_attempt_ && !has_delegated_;
+  const bool may_delegate = request.IsMultiPartition() &&
+                            std::ranges::all_of(series, &Operation::writes) && !is_attempt_ &&
+                            !has_delegated_;
   if (may_delegate && home_.txn_queue().PrefersCommonCoordinator()) {
     if (DelegateToCommonCoordinator(series)) return;
     // Delegate has failed. It may have refused a member, or have added the texts of scripts, so
@@ -252,12 +316,14 @@ Operation::Series Operation::SeriesToShare() {
   std::optional<uint32_t> home;  // one transaction has only one
   if (request.origin != 0) home = request.partition;
   return SeriesOf([&holds_up, &home](Operation& next) {
+    // The read's reply could be lost on its way back, and be too long for the log.
+    if (next.is_attempt_ && next.writes() && !next.Previous()->writes()) return false;
     if (next.request.origin != 0 && !home.has_value()) home = next.request.partition;
     if (next.needs_one_node_ || (next.request.origin != 0 && next.request.partition != home)) {
       return false;
     }
     if (std::ranges::any_of(next.Slots(), holds_up)) return false;
-    return next.request.IsMultiPartition() || std::ranges::all_of(next.request.commands, IsLight);
+    return next.request.IsMultiPartition() || next.IsWorthSharing();
   });
 }
 
@@ -325,7 +391,7 @@ void Operation::OnCoordinated(Coordinator::Result result) {
       if (request.origin != 0) {
         return Finish(PeerReply::Error(LostReply(/*is_write=*/true, /*proposed=*/true)));
       }
-      if (writes()) NoteRunInSeries();
+      if (writes()) OvertakeEarlier();
       return Retry(Attempted::kCommitLost, result.commit_ms);
   }
 }

@@ -16,8 +16,8 @@ enum class OperationState : uint8_t {
   // partitions, or the task that tries again. A local transaction begins in this state.
   kWaiting,
 
-  // ---- It waits for its arguments, or until earlier operations have reached their cores. Other
-  // wake-ups are ignored meanwhile.
+  // ---- It waits for its arguments, or for requests that it was to cover. Other wake-ups are
+  // ignored meanwhile.
   kPreparing,
 
   // ---- An attempt is under way, and its end will be reported.
@@ -39,7 +39,7 @@ constexpr bool MayFollow(OperationState now, OperationState next) {
     case kQueued:
       return next != kNew;
     case kWaiting:
-      return is_one_of(kQueued, kWaiting, kRunning, kAnswered);
+      return is_one_of(kQueued, kWaiting, kPreparing, kRunning, kAnswered);
     case kPreparing:
       return is_one_of(kWaiting, kAnswered);
     case kRouted:

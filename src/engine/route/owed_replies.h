@@ -1,12 +1,13 @@
 // The replies that this core's partitions have made for other nodes, and that are not delivered
-// yet. Two kinds of them *hold* their connection, whose further requests then wait in the queues of
-// these partitions:
+// yet. Three kinds of them *hold* their connection, whose further requests then wait in the queues
+// of these partitions:
 //
 //     a large reply, while many bytes wait for its link    until the link has taken it
 //     an error that has left no receipt for ONCE           until the sender has acknowledged it
+//     PeerOutcome::kHeld                                   the same
 //
-// The first bounds memory, and slows only the clients that cause it. The second keeps the order: a
-// sender repeats the request if the error is lost, and it must not run behind later writes.
+// The first bounds memory, and slows only the clients that cause it. The others keep the order: a
+// sender repeats a request whose reply is lost, and it must not run behind later writes.
 //
 // Loop thread of the owning core only.
 #pragma once

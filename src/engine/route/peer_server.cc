@@ -199,7 +199,7 @@ Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
   Caller& caller = it->second;
   constexpr size_t kMostCancelled = 4096;
   if (caller.cancelled.size() == kMostCancelled) caller.cancelled.erase(caller.cancelled.begin());
-  if (cancel.mode != PeerCancelMode::kError) {
+  if (cancel.mode == PeerCancelMode::kGone || cancel.mode == PeerCancelMode::kTimeout) {
     const bool is_gone = cancel.mode == PeerCancelMode::kGone;
     caller.cancelled[cancel.id] = is_gone ? Presence::kGone : Presence::kDoubtful;
   }
@@ -207,6 +207,8 @@ Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
     const std::shared_ptr<Operation> operation = found->second;
     if (cancel.mode == PeerCancelMode::kGone) {
       operation->Cancel();
+    } else if (cancel.mode == PeerCancelMode::kRenew) {
+      operation->GiveBack();
     } else if (operation->blocks()) {
       operation->Unblock(cancel.mode == PeerCancelMode::kError, [](bool) {});
     }

@@ -39,6 +39,7 @@ class RouteHost {
   virtual uint32_t cores() const = 0;
   virtual const WideScripts& wide_scripts() const = 0;
   virtual bool has_caching_clients() const = 0;
+  virtual uint32_t DatabasesInMemory() const = 0;
   virtual std::atomic<size_t>& held_bytes(uint32_t core) = 0;
   virtual uint64_t NextClientId() = 0;
   // A number that is unique in the cluster.

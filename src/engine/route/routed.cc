@@ -21,7 +21,7 @@ void Routed::BeginAttempt(int64_t now_ms) {
 
 bool Routed::IsOvertaken(uint64_t place, const LastRun& last) const {
   // A blocking request has no later one. One that may have run has its place already.
-  if (blocks() || retry.may_have_run() || retry.expects_digest()) return false;
+  if (blocks() || retry.may_have_run()) return false;
   // A request without commands, such as WATCH, shows no state that a later read could contradict.
   const bool reads = !writes() && !request.commands.empty();
   // Later reads were served behind a void attempt, and would have missed what the next one does.
@@ -31,7 +31,7 @@ bool Routed::IsOvertaken(uint64_t place, const LastRun& last) const {
 std::optional<PeerReply> Routed::OnBack(Attempted how, int64_t now_ms, int64_t since_ms) {
   // The node has forgotten its watches with the link.
   if (how == Attempted::kLost && request.type == PeerRequestType::kUnwatch) return PeerReply();
-  const std::string_view error = retry.End(how, now_ms, since_ms, request.term);
+  const std::string_view error = retry.End(how, now_ms, since_ms, attempt_term);
   if (!error.empty()) return PeerReply::Error(error);
   if (!cancel.has_value()) return std::nullopt;
   if (cancel == PeerCancelMode::kGone) return GiveUp();

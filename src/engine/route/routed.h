@@ -29,7 +29,7 @@ struct LastRun {
 // A connection's requests in one lane, by their ids.
 struct LaneOrder {
   LastRun last_run;
-  // Of its named attempts: the last ones that have left, and how many have no reply yet.
+  // Of its attempts at other nodes: the last ones that have left, and how many have no reply yet.
   uint64_t last_sent = 0;
   uint64_t last_sent_write = 0;
   size_t unanswered = 0;
@@ -56,10 +56,13 @@ struct Routed {
   // An earlier request of its connection may run again. If this one is held, it leaves its lane.
   bool is_set_back : 1 = false;
   bool is_named : 1 = false;  // the attempt that it has sent last; see request/named_attempt.h
+  bool may_ask_leader : 1 = false;  // all copies keep the note of that one
+  bool is_renewed : 1 = false;      // its leader was asked to give it back; see Router::Renew
   uint32_t attempt_home = 0;
-  int64_t deadline_ms = 0;  // held no longer than that; the time that it is outstanding is added
-  size_t bytes = 0;         // what it counts in the load of its lane
-  uint64_t link = 0;        // where it was sent; 0: nowhere
+  uint64_t attempt_term = 0;  // that of the leader which it went to
+  int64_t deadline_ms = 0;    // held no longer than that; the time that it is outstanding is added
+  size_t bytes = 0;           // what it counts in the load of its lane
+  uint64_t link = 0;          // where it was sent; 0: nowhere
 
   bool writes() const { return retry.kind().writes; }
   bool blocks() const { return retry.kind().blocks; }

@@ -113,6 +113,7 @@ void Router::CheckInvariants() const {
     early_bytes += reply.ReplyBytes();
   }
   CHECK(early_bytes_ == early_bytes);
+  for (const auto& [earlier, write] : held_writes_) CHECK(sent_.contains(earlier));
   CHECK(load_ == load && busy_lanes_ == busy_lanes);
   CHECK(sent_.size() == sent && sent_blocking_ == sent_blocking);
 }
@@ -151,7 +152,8 @@ void Router::Submit(std::shared_ptr<Routed> routed) {
   const uint32_t partition = routed->request.partition;
   Lane& lane = LaneOf(*routed);
   const int64_t now_ms = host_->NowMs();
-  routed->deadline_ms = now_ms + (draining_ ? 0 : host_->RetryTimeoutMs());
+  routed->deadline_ms =
+      draining_ ? now_ms : routed->retry.DeadlineOr(now_ms + host_->RetryTimeoutMs());
   if (Direct(partition) && routed->retry.MayBegin(now_ms)) {
     return RunHere(&lane, std::move(routed), now_ms);
   }
@@ -173,6 +175,7 @@ void Router::RunHere(Lane* lane, std::shared_ptr<Routed> routed, int64_t now_ms)
 void Router::Depart(Lane* lane, Routed* routed, int64_t now_ms) {
   CHECK_MSG(!lane->over && !lane->fencing, "a request would overtake those that come back");
   CHECK(routed->link == 0);
+  routed->is_renewed = false;
   routed->request.id = next_id_++;
   routed->request.epoch = lane->epoch;
   routed->BeginAttempt(now_ms);
@@ -202,7 +205,7 @@ std::shared_ptr<Routed> Router::TakeSent(Sent::iterator it) {
   --lane.sent;
   if (lane.sent == 0) lane.abandon_at_ms = 0;
   // A request that was sent before its operation joined the pipeline isn't counted there.
-  LaneOrder* const order = routed->is_named ? host_->OrderOf(*routed) : nullptr;
+  LaneOrder* const order = host_->OrderOf(*routed);
   if (order != nullptr && order->unanswered > 0) --order->unanswered;
   if (routed->blocks()) {
     CHECK(lane.sent_blocking > 0);
@@ -310,12 +313,13 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   Routed* front = lane->held.front().get();
   const int64_t now_ms = host_->NowMs();
   Depart(lane, front, now_ms);
-  front->request.term = front->writes() ? host_->TermOf(front->request.partition) : 0;
+  front->attempt_term = host_->TermOf(front->request.partition);
+  front->request.term = front->writes() ? front->attempt_term : 0;
   front->request.losses = LossesAt(leader);
   front->request.SetOnceLimit(now_ms, [this] { return host_->WallMs(); });
   verdicts_.Name(front, link);
-  LaneOrder* const order = front->is_named ? host_->OrderOf(*front) : nullptr;
-  if (order != nullptr) NameEarlier(*order, &front->request);
+  LaneOrder* const order = host_->OrderOf(*front);
+  if (order != nullptr && front->is_named) NameEarlier(*order, &front->request);
   const std::string bytes = EncodePeerRequest(front->request);
   Verdicts::Encoded(front);
   if (bytes.size() > host_->MaxItemBytes()) {
@@ -463,7 +467,10 @@ void Router::LoseAll(uint32_t partition) {
   NoteLoss(lane.node);
   // Answers may submit requests; they wait for the next epoch.
   lane.over = true;
-  for (const uint64_t id : ids) (void)TakeEarly(id);
+  for (const uint64_t id : ids) {
+    (void)TakeEarly(id);
+    held_writes_.erase(id);
+  }
   for (const uint64_t id : ids) Lose(TakeSent(sent_.find(id)), Attempted::kLost);
   CHECK(lane.sent == 0);
   verdicts_.Recall();
@@ -477,11 +484,13 @@ void Router::OnReply(uint64_t link, PeerReply&& reply) {
   const auto it = sent_.find(reply.id);
   // It was given up, or its client cancelled it.
   if (it == sent_.end() || it->second->link != link) return;
+  if (reply.outcome == PeerOutcome::kHeld) return ReleaseHeld(reply.id);
   if (reply.is_idle && reply.outcome == PeerOutcome::kDone && KeepIfEarly(*it->second, &reply))
     return;
   uint64_t id = reply.id;
   TakeReply(TakeSent(it), std::move(reply));
-  while (!early_.empty()) {
+  while (!early_.empty() || !held_writes_.empty()) {
+    if (const auto write = held_writes_.extract(id); !write.empty()) ReleaseHeld(write.mapped());
     std::optional<PeerReply> next = TakeEarly(id);
     if (!next.has_value()) return;
     id = next->id;
@@ -504,6 +513,8 @@ void Router::TakeReply(std::shared_ptr<Routed> routed, PeerReply&& reply) {
   verdicts_.Forget(reply.id);
   if (reply.outcome == PeerOutcome::kDone) {
     Finish(std::move(routed), std::move(reply));
+  } else if (routed->is_renewed && AttemptedOf(reply) == Attempted::kWaited) {
+    SendAgain(std::move(routed));
   } else {
     if (reply.outcome == PeerOutcome::kNotLeader) {
       ++host_->stats()->forwarded_refused;
@@ -563,6 +574,7 @@ int64_t Router::Tick() {
   NoteAwake(now_ms);
   verdicts_.Recall();
   if (busy_lanes_ == 0) return 0;
+  if (sent_blocking_ > 0) Renew(now_ms);
   int64_t next = 0;
   std::vector<uint64_t> again;
   again.swap(uncancelled_);

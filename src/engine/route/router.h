@@ -94,6 +94,13 @@ class RouterHost {
   // This core's name in the notes of logs.
   virtual uint64_t OwnOrigin() const = 0;
   virtual NotesSource NotesOf(uint32_t partition) const = 0;
+  // Whether all leaders keep the notes of all origins, and renew attempts (kProtocolWithOneOrder).
+  virtual bool AnybodyJudges() const = 0;
+  virtual uint32_t DatabasesInMemory() const = 0;
+  // Takes a recall to a partition that this node leads. Its answer comes as that of another node.
+  virtual void RecallHere(const Recall& recall) = 0;
+  // Sends a notice kReceived, as soon as the link has room.
+  virtual void Acknowledge(uint64_t link, uint64_t id) = 0;
   // Larger items can't be sent.
   virtual size_t MaxItemBytes() const = 0;
   // Takes the request to its partition on this node, on whatever core, in the order of the calls.
@@ -134,6 +141,8 @@ class Router {
   // For so long after a partition has lost its leader, blocking reads and pops get no CLUSTERDOWN,
   // since any error ends some consumers for good. After that it tells clients to try another node.
   static constexpr int64_t kGraceMs = 5000;
+  // How long an attempt waits for keys at a leader whose notes alone can tell what became of it.
+  static constexpr int64_t kRenewMs = 10'000;
   // Of the replies that wait for earlier ones. Further ones don't.
   static constexpr size_t kMaxEarlyBytes = size_t{16} << 20;
 
@@ -327,6 +336,13 @@ class Router {
   bool KeepIfEarly(const Routed& routed, PeerReply* reply);
   // The reply that has waited for this request, if any.
   std::optional<PeerReply> TakeEarly(uint64_t earlier);
+  // Lets a write go on that its leader holds for the connection's earlier replies, now or when
+  // these are here.
+  void ReleaseHeld(uint64_t id);
+  // Has the blocked attempts given back for which a verdict would be hard to get. They come again
+  // with new names, and take their old places.
+  void Renew(int64_t now_ms);
+  void SendAgain(std::shared_ptr<Routed> routed);
   // The request has no answer in its epoch; and whether that is so of an earlier one of its
   // connection.
   void NoteReturned(const Routed& routed);
@@ -342,6 +358,8 @@ class Router {
   // Replies without effects to requests that are still in sent_, by the id that each waits for.
   absl::flat_hash_map<uint64_t, PeerReply> early_;
   size_t early_bytes_ = 0;
+  absl::flat_hash_map<uint64_t, uint64_t> held_writes_;  // see ReleaseHeld; in the same way
+  int64_t renew_at_ms_ = 0;
   Verdicts verdicts_;
   std::map<uint32_t, int64_t> leaderless_since_ms_;  // by partition; only those without one
   absl::flat_hash_map<raft::NodeId, uint64_t> losses_;

@@ -37,6 +37,20 @@ std::optional<PeerReply> Router::TakeEarly(uint64_t earlier) {
   return std::move(kept.mapped());
 }
 
+void Router::ReleaseHeld(uint64_t id) {
+  const auto write = sent_.find(id);
+  if (write == sent_.end()) return;
+  const Routed& routed = *write->second;
+  const uint64_t earlier = id - routed.request.to_earlier;
+  if (earlier != id && sent_.contains(earlier)) {
+    held_writes_[earlier] = id;
+    return;
+  }
+  // An earlier request has to run again, so the leader has to take this one for late.
+  if (FollowsReturned(routed)) NoteLoss(LaneOf(routed).node);
+  host_->Acknowledge(routed.link, id);
+}
+
 void Router::NoteReturned(const Routed& routed) {
   LaneOrder* const order = host_->OrderOf(routed);
   if (order == nullptr) return;
@@ -49,6 +63,47 @@ bool Router::FollowsReturned(const Routed& routed) const {
   const LaneOrder* const order = host_->OrderOf(routed);
   return order != nullptr && order->returned_epoch == routed.request.epoch &&
          order->returned < routed.request.id;
+}
+
+// ---- Attempts that wait for keys
+
+void Router::Renew(int64_t now_ms) {
+  constexpr int64_t kLookMs = 250;
+  if (now_ms < renew_at_ms_ || !host_->AnybodyJudges()) return;
+  renew_at_ms_ = now_ms + kLookMs;
+  std::vector<uint64_t> due;
+  for (const auto& [id, routed] : sent_) {
+    const PeerRequest& request = routed->request;
+    if (!routed->blocks() || !routed->is_named || !request.IsCommand()) continue;
+    if (routed->cancel.has_value()) continue;
+    // A leader keeps notes only for some time, and this node's log only while it has a copy.
+    const NotesSource source = host_->NotesOf(request.partition);
+    const bool is_old = now_ms - routed->retry.attempt_ms() >= kRenewMs;
+    if (request.asks_notes ? is_old || source == NotesSource::kOwnLog
+                           : source == NotesSource::kLeader) {
+      due.push_back(id);
+    }
+  }
+  std::ranges::sort(due);
+  for (const uint64_t id : due) {
+    Routed& routed = *sent_.at(id);
+    const PeerCancel cancel{id, routed.request.partition, PeerCancelMode::kRenew};
+    routed.is_renewed = true;
+    // It is repeated at the next look, as for a request that doesn't wait for its keys yet.
+    (void)host_->Send(routed.link, transport::ItemKind::kCancel, EncodePeerCancel(cancel),
+                      routed.reply.client);
+  }
+}
+
+// It is its connection's only request, so the epoch goes on.
+void Router::SendAgain(std::shared_ptr<Routed> routed) {
+  const int64_t now_ms = host_->NowMs();
+  if (auto reply = routed->OnBack(Attempted::kWaited, now_ms, now_ms)) {
+    return Finish(std::move(routed), std::move(*reply));
+  }
+  routed->deadline_ms = now_ms + (draining_ ? 0 : host_->RetryTimeoutMs());
+  host_->WakeAt(routed->deadline_ms);
+  LaneOf(*routed).held.push_back(std::move(routed));
 }
 
 // ---- Lost leaders

@@ -16,10 +16,9 @@ using data::NoteKind;
 
 void Verdicts::Name(Routed* routed, uint64_t link) {
   PeerRequest& request = routed->request;
-  // After an attempt that may have run, a missing note would prove nothing. A read of several
-  // partitions can't be confirmed by one log.
+  // After an attempt that may have run, a missing note would prove nothing.
   const bool is_fit = !routed->retry.may_have_run() && request.ActsOnlyInLogs() &&
-                      (routed->writes() || (request.txn == nullptr && !request.IsMultiPartition()));
+                      (routed->writes() || request.txn == nullptr);
   const NotesSource source = is_fit ? host_->NotesOf(request.partition) : NotesSource::kNone;
   uint64_t term = 0;
   if (source == NotesSource::kOwnLog) term = host_->TermOf(request.partition);
@@ -32,7 +31,8 @@ void Verdicts::Name(Routed* routed, uint64_t link) {
   request.asks_notes = source == NotesSource::kLeader;
   request.unanswered = 0;
   request.to_earlier = 0;
-  if (request.asks_notes) AskForCommitIndex(request.partition, link);
+  routed->may_ask_leader = request.asks_notes || host_->AnybodyJudges();
+  if (routed->may_ask_leader) AskForCommitIndex(request.partition, link);
 }
 
 void Verdicts::Lose(const Routed& routed) {
@@ -40,48 +40,70 @@ void Verdicts::Lose(const Routed& routed) {
   const PeerRequest& request = routed.request;
   Home& home = homes_[routed.attempt_home];
   const int64_t now_ms = host_->NowMs();
-  CHECK(home.lost.emplace(request.number(), Lost{request.term, request.asks_notes, now_ms}).second);
-  home.recalled_by = 0;
+  const Lost lost{.term = request.term,
+                  .asks = request.asks_notes,
+                  .may_ask = routed.may_ask_leader,
+                  .may_reach_memory = request.MayReach(host_->DatabasesInMemory()),
+                  .noticed_ms = now_ms};
+  CHECK(home.lost.emplace(request.number(), lost).second);
+  home.recalled_by.reset();
   ++lost_;
   host_->WakeAt(now_ms + Router::kRetryMs);
 }
 
-std::optional<Verdicts::Closing> Verdicts::ClosingOf(const Home& home, uint64_t number) {
+std::optional<Verdicts::Closing> Verdicts::OwnClosingOf(const Home& home, uint64_t number) {
   const Lost& lost = home.lost.at(number);
-  if (lost.asks) return lost.told;
+  if (lost.asks) return std::nullopt;
   Closing closing;
   closing.is_recalled = number <= home.recalled;
   if (!closing.is_recalled && lost.term >= home.open_term) return std::nullopt;
-  if (number <= home.in_memory) closing.without_note = LostWrite::kInMemory;
+  if (lost.may_reach_memory && number <= home.in_memory)
+    closing.without_note = LostWrite::kInMemory;
   if (number <= home.before_gap) closing.without_note = LostWrite::kLogHasGap;
   return closing;
 }
 
+std::optional<Verdicts::Closing> Verdicts::ClosingOf(const Home& home, uint64_t number) {
+  const std::optional<Closing> own = OwnClosingOf(home, number);
+  const std::optional<Closing>& told = home.lost.at(number).told;
+  const bool is_own_complete = own.has_value() && own->without_note != LostWrite::kLogHasGap;
+  return is_own_complete || !told.has_value() ? own : told;
+}
+
 bool Verdicts::IsDue(const Routed& routed) const {
-  const Home& home = homes_.at(routed.attempt_home);
+  const uint32_t partition = routed.attempt_home;
+  const Home& home = homes_.at(partition);
   const uint64_t number = routed.request.number();
-  if (draining_ || ClosingOf(home, number).has_value()) return true;
-  return host_->NowMs() - home.lost.at(number).noticed_ms >= host_->RetryTimeoutMs();
+  const Lost& lost = home.lost.at(number);
+  if (draining_ || host_->NowMs() - lost.noticed_ms >= host_->RetryTimeoutMs()) return true;
+  const std::optional<Closing> closing = ClosingOf(home, number);
+  if (!closing.has_value()) return false;
+  if (closing->without_note != LostWrite::kLogHasGap) return true;
+  if (lost.told_note.has_value() || notes_.contains(number)) return true;
+  // The other source may know more.
+  if (!lost.told.has_value()) return !lost.may_ask;
+  return lost.asks || number <= home.before_gap ||
+         host_->NotesOf(partition) == NotesSource::kLeader;
 }
 
 Verdict Verdicts::Take(Routed* routed, uint64_t link, Attempted if_unknown) {
   Home& home = homes_.at(routed->attempt_home);
   const uint64_t number = routed->request.number();
   const std::optional<Closing> closing = ClosingOf(home, number);
-  home.lost.erase(number);
-  --lost_;
+  Lost& lost = home.lost.at(number);
+  std::optional<Kept> note = std::move(lost.told_note);
+  if (auto own = notes_.extract(number); !own.empty()) note = std::move(own.mapped());
+  lost.is_overdue = !closing.has_value() && !note.has_value() && routed->writes();
+  if (!lost.is_overdue) {
+    home.lost.erase(number);
+    --lost_;
+  }
   Verdict verdict;
   LostWrite what = closing.has_value() ? closing->without_note : LostWrite::kNotClosed;
-  if (const auto note = notes_.extract(number); !note.empty()) {
-    const NoteKind kind = note.mapped().kind;
-    std::vector<std::string> replies = data::RepliesOf(note.mapped().replies);
-    what = LostWrite::kReplyNotLogged;
-    if (kind == NoteKind::kReplies) {
-      what = LostWrite::kAnswered;
-      verdict.reply.emplace().replies = std::move(replies);
-    } else if (kind == NoteKind::kDigest && !routed->writes() && replies.size() == 1) {
-      routed->retry.ExpectDigest(replies[0]);
-    }
+  if (note.has_value()) {
+    const bool has_replies = note->kind == NoteKind::kReplies;
+    what = has_replies ? LostWrite::kAnswered : LostWrite::kReplyNotLogged;
+    if (has_replies) verdict.reply.emplace().replies = data::RepliesOf(note->replies);
   }
   if (!routed->writes()) {
     verdict.how = if_unknown;
@@ -94,6 +116,39 @@ Verdict Verdicts::Take(Routed* routed, uint64_t link, Attempted if_unknown) {
     verdict.how = is_harmless ? Attempted::kRecalled : Attempted::kOutlived;
   }
   return verdict;
+}
+
+// ---- Writes in doubt
+
+void Verdicts::NoteStepDown(uint32_t partition, uint64_t term) {
+  homes_[partition].former_term = term;
+}
+
+bool Verdicts::HasDoubts() {
+  bool has_doubts = false;
+  for (auto& [partition, home] : homes_) {
+    if (home.former_term == 0 && home.lost.empty()) continue;
+    DropClosedOverdue(partition, &home);
+    // A node leaves a group only by an entry of a later term.
+    const bool is_decided = home.final_term > home.former_term || host_->IsSealed(partition) ||
+                            host_->NotesOf(partition) == NotesSource::kLeader;
+    if (is_decided) home.former_term = 0;
+    const auto is_overdue = [](const auto& one) { return one.second.is_overdue; };
+    has_doubts |= home.former_term != 0 || std::ranges::any_of(home.lost, is_overdue);
+  }
+  return has_doubts;
+}
+
+// The last one stands for the others, since it is closed only if they are.
+void Verdicts::DropClosedOverdue(uint32_t partition, Home* home) {
+  bool keeps_one = !host_->IsSealed(partition);
+  for (auto it = home->lost.end(); it != home->lost.begin();) {
+    --it;
+    if (!it->second.is_overdue) continue;
+    if (std::exchange(keeps_one, false) && !ClosingOf(*home, it->first).has_value()) continue;
+    it = home->lost.erase(it);
+    --lost_;
+  }
 }
 
 // ---- This node's own log
@@ -117,6 +172,7 @@ void Verdicts::OnLogNews(const LogNews& news, uint64_t next_number,
     }
   }
   home.open_term = std::max(home.open_term, news.open_term);
+  home.final_term = std::max(home.final_term, news.final_term);
 }
 
 // ---- The leader
@@ -125,25 +181,36 @@ void Verdicts::Recall() {
   if (lost_ == 0) return;
   const int64_t now_ms = host_->NowMs();
   for (auto& [partition, home] : homes_) {
+    if (!home.lost.empty()) DropClosedOverdue(partition, &home);
     if (home.lost.empty()) continue;
     const raft::NodeId leader = host_->LeaderOf(partition);
     const uint64_t link = leader == raft::kNoNode ? 0 : host_->LinkTo(leader);
-    const bool is_fresh = link == home.recalled_by && now_ms < home.recalled_ms + kRecallAgainMs;
-    if (link == 0 || is_fresh || !SendRecall(partition, home, link)) continue;
+    if (link == 0 && !host_->Leads(partition)) continue;
+    if (link == home.recalled_by && now_ms < home.recalled_ms + kRecallAgainMs) continue;
+    const PeerNotice notice{.type = PeerNotice::Type::kRecall, .recall = RecallOf(partition, home)};
+    if (link == 0) {
+      host_->RecallHere(notice.recall);
+    } else if (!host_->Send(link, transport::ItemKind::kNotice, EncodePeerNotice(notice), 0)) {
+      continue;
+    }
     home.recalled_by = link;
     home.recalled_ms = now_ms;
   }
 }
 
-bool Verdicts::SendRecall(uint32_t partition, const Home& home, uint64_t link) {
+bool Verdicts::WantsAnswer(const Home& home, uint64_t number) const {
+  const Lost& lost = home.lost.at(number);
+  if (!lost.may_ask || lost.told.has_value()) return false;
+  return lost.asks || number <= home.before_gap || host_->NowMs() - lost.noticed_ms >= kAskAfterMs;
+}
+
+Recall Verdicts::RecallOf(uint32_t partition, const Home& home) const {
   const auto& [last, newest] = *home.lost.rbegin();
-  PeerNotice notice;
-  notice.type = PeerNotice::Type::kRecall;
-  notice.recall = {host_->OwnOrigin(), partition, newest.term, last};
-  const auto is_untold = [](const auto& one) { return one.second.asks && !one.second.told; };
-  const auto first = std::ranges::find_if(home.lost, is_untold);
-  if (first != home.lost.end()) notice.recall.asks_from = first->first;
-  return host_->Send(link, transport::ItemKind::kNotice, EncodePeerNotice(notice), 0);
+  engine::Recall recall{host_->OwnOrigin(), partition, newest.term, last};
+  const auto wants_answer = [&](const auto& one) { return WantsAnswer(home, one.first); };
+  const auto first = std::ranges::find_if(home.lost, wants_answer);
+  if (first != home.lost.end()) recall.asks_from = first->first;
+  return recall;
 }
 
 // A leader's notes are complete only from its start or snapshot on. That is enough for an attempt
@@ -184,17 +251,17 @@ Status Verdicts::OnAnswer(const NotesAnswer& answer, uint64_t next_number) {
   RETURN_IF_ERROR(data::ForEachEffect(answer.notes, refuse, [&](const data::Note& note) {
     if (note.kind == NoteKind::kInMemory) {
       in_memory = std::max(in_memory, note.number);
-    } else if (home.lost.contains(note.number)) {
-      notes_.try_emplace(note.number, Kept{note.kind, std::string(note.replies)});
+    } else if (const auto lost = home.lost.find(note.number); lost != home.lost.end()) {
+      lost->second.told_note = Kept{note.kind, std::string(note.replies)};
     }
   }));
   for (auto& [number, lost] : home.lost) {
-    if (!lost.asks || number < answer.first || number > answer.last) continue;
+    if (!lost.may_ask || number < answer.first || number > answer.last) continue;
     const bool reaches_back = answer.complete_after_term < lost.term ||
                               answer.complete_after_index <= CommittedBefore(home, number);
     Closing closing;
     closing.is_recalled = answer.is_recalled;
-    if (number <= in_memory) closing.without_note = LostWrite::kInMemory;
+    if (lost.may_reach_memory && number <= in_memory) closing.without_note = LostWrite::kInMemory;
     if (!reaches_back || number <= answer.dropped) closing.without_note = LostWrite::kLogHasGap;
     lost.told = closing;
   }

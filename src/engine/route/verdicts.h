@@ -10,7 +10,11 @@
 // either, or its client could hear of a commit that the leader holds back for a backup
 // (partition/partition_cut.cc).
 //
-// A node with a copy of the home reads its own log. One without asks the leader.
+// A node with a copy of the home reads its own log. It asks the leader if it has no copy, or if its
+// log has a gap or takes long.
+//
+// A write that is overdue stays here until it is closed, since it may still take effect. The next
+// write of its connection waits for that (Forwarding::IsInDoubt).
 //
 // Loop thread of the owning core only.
 #pragma once
@@ -44,7 +48,9 @@ class Verdicts {
  public:
   // Between two copies of a recall on one link.
   static constexpr int64_t kRecallAgainMs = 50;
-  // Between two questions for the commit index of a home without a copy here.
+  // How long only this node's own log is waited for.
+  static constexpr int64_t kAskAfterMs = 100;
+  // Between two questions for the commit index of a home.
   static constexpr int64_t kProbeMs = 1000;
   static constexpr size_t kMostProbes = 16;
 
@@ -66,6 +72,11 @@ class Verdicts {
   // Ends a lost attempt, which went by `link`. `if_unknown`: how a read has ended for which the log
   // has nothing.
   Verdict Take(Routed* routed, uint64_t link, Attempted if_unknown);
+
+  // This node has led the partition in that term, and its own clients' writes aren't decided.
+  void NoteStepDown(uint32_t partition, uint64_t term);
+  // Whether a write that nobody waits for any more may still take effect.
+  bool HasDoubts();
 
   // ---- What happens around them. `next_number`: above those of all attempts that have left.
   // `is_open`: whether the attempt with this number may still need its note.
@@ -91,8 +102,12 @@ class Verdicts {
   };
   struct Lost {
     uint64_t term = 0;
-    bool asks = false;  // see NamedAttempt
+    bool asks = false;     // see NamedAttempt
+    bool may_ask = false;  // the leader has its note
+    bool may_reach_memory = false;
     int64_t noticed_ms = 0;
+    bool is_overdue = false;  // its request is answered
+    std::optional<Kept> told_note = {};
     std::optional<Closing> told = {};  // by the leader that was asked
   };
   // The attempts from this number on have left after that entry was committed.
@@ -102,11 +117,14 @@ class Verdicts {
   };
   struct Home {
     std::map<uint64_t, Lost> lost;  // by number
-    uint64_t recalled_by = 0;       // the link that has taken the recall of them all; 0: none
+    // The link that has taken the recall of them all; 0: this node's own partition has.
+    std::optional<uint64_t> recalled_by;
     int64_t recalled_ms = 0;
 
     // ---- From this node's own log.
-    uint64_t open_term = 0;  // see LogNews
+    uint64_t open_term = 0;  // see LogNews, for both
+    uint64_t final_term = 0;
+    uint64_t former_term = 0;  // see NoteStepDown; 0: it is decided
     // The highest numbers that are recalled, that may have changed keys in memory which still
     // exist, and whose notes may have been in a gap.
     uint64_t recalled = 0;
@@ -118,11 +136,15 @@ class Verdicts {
     int64_t probe_at_ms = 0;
   };
 
-  // Nullopt: the attempt isn't closed.
+  // By this node's own log, and by whichever source knows more. Nullopt: the attempt isn't closed.
+  static std::optional<Closing> OwnClosingOf(const Home& home, uint64_t number);
   static std::optional<Closing> ClosingOf(const Home& home, uint64_t number);
   static uint64_t CommittedBefore(const Home& home, uint64_t number);
+  // Whether the leader should be asked for the attempt's note.
+  bool WantsAnswer(const Home& home, uint64_t number) const;
+  void DropClosedOverdue(uint32_t partition, Home* home);
   void AskForCommitIndex(uint32_t partition, uint64_t link);
-  bool SendRecall(uint32_t partition, const Home& home, uint64_t link);
+  engine::Recall RecallOf(uint32_t partition, const Home& home) const;
 
   RouterHost* const host_;
   // By partition. None is ever erased, since attempts may outlive their group in the node's map.

@@ -61,6 +61,7 @@ class FormerTerm {
   // ---- When it steps down.
   // `term`: in which it has led.
   void Begin(uint64_t term);
+  uint64_t term() const { return term_; }
   // Whether some core has yet to hear of that (Forwarding::OnStepDown). The node names no leader
   // until then, or a connection's later request could overtake one that is undone.
   bool is_unheard() const { return unheard_ > 0; }

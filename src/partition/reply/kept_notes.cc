@@ -2,53 +2,92 @@
 
 #include <algorithm>
 
-namespace holdfast::engine {
+#include "base/check.h"
 
-void KeptNotes::Add(const data::Note& note, uint64_t index, int64_t now_ms) {
-  Kept& kept = notes_.emplace_back(Kept{index, now_ms, note.origin, note.number, note.kind, {}});
-  kept.record = note.record;
-  bytes_ += kept.bytes();
-  while (bytes_ > kMostBytes) DropOldest();
+namespace holdfast::engine {
+namespace {
+
+constexpr size_t kBlockBytes = size_t{16} << 10;
+
+}  // namespace
+
+void KeptNotes::Add(const data::Note& note, uint64_t index) {
+  const bool has_room =
+      !blocks_.empty() && blocks_.back().closed_ms == 0 && blocks_.back().bytes() < kBlockBytes;
+  Block& block = has_room ? blocks_.back() : blocks_.emplace_back();
+  bytes_ -= block.bytes();
+  if (block.entries.empty() || block.entries.back().index != index) {
+    block.entries.push_back({index, block.records.size()});
+  }
+  block.records.append(note.record);
+  uint64_t& highest = block.highest[note.origin];
+  highest = std::max(highest, note.number);
+  bytes_ += block.bytes();
+  while (bytes_ > most_bytes_) DropOldest();
 }
 
 void KeptNotes::ForgetAfter(uint64_t index) {
-  for (; !notes_.empty() && notes_.back().index > index; notes_.pop_back()) {
-    bytes_ -= notes_.back().bytes();
+  while (!blocks_.empty() && blocks_.back().entries.back().index > index) {
+    Block& block = blocks_.back();
+    bytes_ -= block.bytes();
+    block.records.resize(block.entries.back().begin);
+    block.entries.pop_back();
+    bytes_ += block.bytes();
+    if (block.entries.empty()) blocks_.pop_back();
   }
+}
+
+void KeptNotes::Clear() {
+  complete_after_.reset();
+  blocks_.clear();
+  bytes_ = 0;
+  dropped_.clear();
 }
 
 void KeptNotes::Tick(int64_t now_ms) {
-  while (!notes_.empty() && now_ms - notes_.front().since_ms > kKeptMs) DropOldest();
+  for (auto it = blocks_.rbegin(); it != blocks_.rend() && it->closed_ms == 0; ++it) {
+    it->closed_ms = now_ms;
+  }
+  while (!blocks_.empty() && now_ms - blocks_.front().closed_ms > kept_ms_) DropOldest();
 }
 
 void KeptNotes::DropOldest() {
-  const Kept& oldest = notes_.front();
-  if (dropped_.size() == kMostOrigins && complete_after_.has_value()) {
+  if (dropped_.size() >= kMostOrigins && complete_after_.has_value()) {
     // Most of them are processes that have ended. Nothing is known up to here, of whatever origin.
     dropped_.clear();
-    complete_after_ = {std::max(complete_after_->index, notes_.back().index), UINT64_MAX};
+    const uint64_t last = blocks_.back().entries.back().index;
+    complete_after_ = {std::max(complete_after_->index, last), UINT64_MAX};
   }
-  uint64_t& dropped = dropped_[oldest.origin];
-  dropped = std::max(dropped, oldest.number);
-  bytes_ -= oldest.bytes();
-  notes_.pop_front();
+  for (const auto& [origin, number] : blocks_.front().highest) {
+    dropped_[origin] = std::max(dropped_[origin], number);
+  }
+  bytes_ -= blocks_.front().bytes();
+  blocks_.pop_front();
 }
 
 void KeptNotes::Tell(NotesAnswer* answer) const {
   const raft::LogPosition after =
       complete_after_.value_or(raft::LogPosition{UINT64_MAX, UINT64_MAX});
-  answer->complete_after_index = after.index;
-  answer->complete_after_term = after.term;
+  answer->complete_after_index = std::max(answer->complete_after_index, after.index);
+  answer->complete_after_term = std::max(answer->complete_after_term, after.term);
   if (const auto dropped = dropped_.find(answer->origin); dropped != dropped_.end()) {
-    answer->dropped = dropped->second;
+    answer->dropped = std::max(answer->dropped, dropped->second);
   }
-  data::AppendPayloadHeader(&answer->notes);
-  for (const Kept& kept : notes_) {
-    if (kept.origin != answer->origin || kept.number < answer->first) continue;
+  const auto tell = [answer](const data::Note& note) {
+    if (note.origin != answer->origin || note.number < answer->first) return;
     // A note of writes in memory concerns the lower numbers, too.
-    if (kept.number <= answer->last || kept.kind == data::NoteKind::kInMemory) {
-      answer->notes.append(kept.record);
+    if (note.number <= answer->last || note.kind == data::NoteKind::kInMemory) {
+      answer->notes.append(note.record);
     }
+  };
+  const auto skip = [](const data::Effect&) { return Status::Ok(); };
+  for (const Block& block : blocks_) {
+    const auto highest = block.highest.find(answer->origin);
+    if (highest == block.highest.end() || highest->second < answer->first) continue;
+    std::string payload;
+    data::AppendPayloadHeader(&payload);
+    payload.append(block.records);
+    CHECK(data::ForEachEffect(payload, skip, tell).ok());
   }
 }
 

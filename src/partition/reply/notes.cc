@@ -6,10 +6,12 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/protocol.h"
 #include "partition/partition.h"
 #include "partition/reply/gate_waiters.h"
 #include "partition/txn/local_txn.h"
 #include "partition/txn/workspace.h"
+#include "request/peer_request.h"
 
 namespace holdfast::engine {
 namespace {
@@ -35,12 +37,9 @@ void Partition::NoteReplies(const NamedAttempt& attempt, std::span<const std::st
   const bool changes = outcome->wrote || (txn != nullptr && txn->changes());
   // Its messages wait for the note, or a repetition would publish them again.
   const bool publishes = !outcome->committed.empty();
-  if (!changes && !publishes) {
-    // A later entry of this log would confirm nothing that it has read in other partitions.
-    if (txn == nullptr) notes_.KeepIdleReplies(attempt, replies, *outcome);
-    return;
-  }
   Partition* const home = txn == nullptr ? this : txn->WithId(attempt.home);
+  // The write that takes the reply along covers all that it has read, and so confirms that.
+  if (!changes && !publishes) return home->notes_.KeepIdleReplies(attempt, replies, *outcome);
   if (txn != nullptr) txn->Use(home);
   const bool has_entry =
       txn == nullptr ? outcome->index >= open_index_ : txn->logs() || txn->used_count() > 1;
@@ -55,21 +54,25 @@ void Partition::NoteReplies(const NamedAttempt& attempt, std::span<const std::st
 void Notes::AddReplies(const NamedAttempt& attempt, std::span<const std::string> replies,
                        const Outcome& outcome) {
   CheckIsOpen(attempt);
-  if (attempt.unanswered > 0) {
-    idle_.TakeBefore(attempt, NumbersOf(attempt.origin).recalled,
-                     [this](std::string_view note) { Add(note); });
-  }
+  AddEarlierReplies(attempt);
+  idle_.NoteWrite(attempt, outcome.saw_memory);
   // Nothing of a database in memory may reach the disk.
   const bool has_replies = !outcome.saw_memory && BytesOfReplies(replies) <= kMostReplyBytes;
   Add(has_replies ? Encode(NoteKind::kReplies, attempt, replies)
                   : Encode(NoteKind::kApplied, attempt));
 }
 
+void Notes::AddEarlierReplies(const NamedAttempt& write) {
+  if (write.unanswered == 0) return;
+  idle_.TakeBefore(write, NumbersOf(write.origin).recalled,
+                   [this](std::string_view note) { Add(note); });
+}
+
 void Notes::KeepIdleReplies(const NamedAttempt& attempt, std::span<const std::string> replies,
                             const Outcome& outcome) {
-  if (outcome.saw_memory || outcome.too_long) return;
-  const std::string_view note = EncodeIdle(attempt, replies, outcome.may_write);
-  if (!note.empty()) idle_.Keep(attempt, note);
+  if (outcome.saw_memory) return idle_.NoteReadInMemory(attempt);
+  if (outcome.too_long || BytesOfReplies(replies) > IdleReplies::kMostTakenBytes) return;
+  idle_.Keep(attempt, Encode(NoteKind::kReplies, attempt, replies));
 }
 
 void Notes::AddMember(const TxnNote& member) {
@@ -79,8 +82,9 @@ void Notes::AddMember(const TxnNote& member) {
     return AddReplies(member.attempt, member.replies, outcome);
   }
   CheckIsOpen(member.attempt);
-  const std::string_view note = EncodeIdle(member.attempt, member.replies, member.may_write);
-  if (!note.empty()) Add(note);
+  if (member.replies.empty() || BytesOfReplies(member.replies) > kMostReplyBytes) return;
+  Add(Encode(NoteKind::kReplies, member.attempt, member.replies));
+  idle_.NoteWrite(member.attempt, /*saw_memory=*/false);
 }
 
 bool Notes::RememberWriteInMemory(const NamedAttempt& attempt) {
@@ -89,6 +93,8 @@ bool Notes::RememberWriteInMemory(const NamedAttempt& attempt) {
   if (numbers == nullptr) return false;
   numbers->unlogged_write = std::max(numbers->unlogged_write, attempt.number);
   has_unlogged_writes_ = true;
+  AddEarlierReplies(attempt);
+  idle_.NoteWrite(attempt, /*saw_memory=*/true);
   return true;
 }
 
@@ -109,24 +115,21 @@ std::string_view Notes::Encode(NoteKind kind, const NamedAttempt& attempt,
   return encoded_;
 }
 
-std::string_view Notes::EncodeIdle(const NamedAttempt& attempt,
-                                   std::span<const std::string> replies, bool may_write) {
-  const size_t bytes = BytesOfReplies(replies);
-  // What may write can't run again to make its reply.
-  if (bytes > kMostReadBytes && !may_write) {
-    const std::string digest = DigestOfReplies(replies);
-    return Encode(NoteKind::kDigest, attempt, {&digest, 1});
-  }
-  if (replies.empty() || bytes > IdleReplies::kMostBytes) return {};
-  return Encode(NoteKind::kReplies, attempt, replies);
-}
-
 void Notes::Add(std::string_view note) {
   if (batch_->empty()) host_->NeedsTurnEnd(partition_);
   batch_->AddNote(note);
   // A leader doesn't read its own entries when they become final.
-  if (!data::IsAskedFor(note)) return;
-  kept_.Add(data::NoteIn(note), partition_->memory_end(), host_->clock().MonotonicMs());
+  Keep(data::NoteIn(note), partition_->memory_end());
+}
+
+void Notes::Keep(const data::Note& note, uint64_t index) {
+  if (note.kind == NoteKind::kRecalled || note.kind == NoteKind::kMessages) return;
+  (note.is_asked_for ? asked_for_ : others_).Add(note, index);
+}
+
+void Notes::ForgetAfter(uint64_t index) {
+  asked_for_.ForgetAfter(index);
+  others_.ForgetAfter(index);
 }
 
 // ---- Which attempts may run
@@ -156,6 +159,18 @@ bool Notes::Refuses(const NamedAttempt& attempt) const {
   return attempt.is_set() && partition_->workspace() == nullptr && !MayRun(attempt);
 }
 
+bool Notes::AwaitsEarlierReplies(const PeerRequest& request) {
+  if (request.unanswered == 0) return false;
+  const auto may_write = [](const PeerCommand& one) { return one.command->may_write(); };
+  if (std::ranges::none_of(request.commands, may_write)) return false;
+  const bool is_for_memory = request.IsFor(partition_->databases_in_memory());
+  if (idle_.HasAllBefore(request.attempt(), NumbersOf(request.origin).recalled, is_for_memory)) {
+    return false;
+  }
+  // A node of 0.5.0 wouldn't say when it has them.
+  return host_->AllRead(kProtocolWithOneOrder);
+}
+
 // A recall that isn't logged yet waits for the attempt, which was suspended when it came.
 void Notes::CheckIsOpen(const NamedAttempt& attempt) const {
   CHECK_MSG(IsOfThisTerm(attempt), "an attempt has run outside the term that it names");
@@ -176,7 +191,9 @@ std::optional<NotesAnswer> Notes::TakeRecall(const Recall& recall) {
   if (recall.asks_from == 0 || !is_closed) return std::nullopt;
   answer.first = recall.asks_from;
   answer.last = recall.last;
-  kept_.Tell(&answer);
+  data::AppendPayloadHeader(&answer.notes);
+  asked_for_.Tell(&answer);
+  others_.Tell(&answer);
   return answer;
 }
 
@@ -228,8 +245,10 @@ void Notes::Forget() {
 
 void Notes::Tick(int64_t now_ms) {
   AddRecalls();
-  kept_.Tick(now_ms);
-  if (now_ms - aged_ms_ < kIdleRepliesMs) return;
+  asked_for_.Tick(now_ms);
+  others_.Tick(now_ms);
+  // A suspended write has yet to take its earlier replies along.
+  if (now_ms - aged_ms_ < kIdleRepliesMs || partition_->runs().suspended()) return;
   aged_ms_ = now_ms;
   idle_.Age();
   std::string().swap(encoded_);
@@ -238,19 +257,21 @@ void Notes::Tick(int64_t now_ms) {
 // ---- At each copy
 
 void Notes::BeforeEntries(uint64_t applied_index) {
-  if (!kept_.has_begun())
-    kept_.Begin({applied_index, partition_->replica()->TermAt(applied_index)});
+  if (others_.has_begun()) return;
+  const raft::LogPosition after{applied_index, partition_->replica()->TermAt(applied_index)};
+  asked_for_.Begin(after);
+  others_.Begin(after);
 }
 
 void Notes::Hear(const data::Note& note, uint64_t index, const SharedBytes& payload) {
-  if (note.is_asked_for) kept_.Add(note, index, host_->clock().MonotonicMs());
+  Keep(note, index);
   if (ProcessOfOrigin(note.origin) != host_->process_name()) return;
   news_.notes.push_back(note);
   if (news_.payloads.empty() || news_.payloads.back() != payload) news_.payloads.push_back(payload);
 }
 
 void Notes::TellOrigins(uint64_t term) {
-  final_term_ = term;
+  if (std::exchange(final_term_, term) != term) news_.final_term = term;
   const raft::Group& group = partition_->replica()->group();
   uint64_t open_term = term;
   // An attempt that names this node's own term went to a node that can't have run it.
@@ -263,7 +284,8 @@ void Notes::TellOrigins(uint64_t term) {
 }
 
 void Notes::TellOfGap() {
-  kept_ = KeptNotes();
+  asked_for_.Clear();
+  others_.Clear();
   LogNews news;
   news.partition = partition_->id();
   news.has_gap = true;

@@ -4,7 +4,7 @@
 //     leader   runs a named attempt ──▶ its replies, in the entry with its effects
 //              hears a recall ──▶ refuses these attempts ──▶ logs the recall when none is suspended
 //     copy     an entry is final ──▶ the notes of this node go to their origins, and so does the
-//                                    end of a term. Those of nodes without a copy are kept
+//                                    end of a term. All are kept for a while
 //
 // These rules hold, and are checked:
 // - An attempt gets its note in the term that it names.
@@ -33,13 +33,12 @@ namespace holdfast::engine {
 
 class Partition;
 class PartitionHost;
+struct PeerRequest;
 
 class Notes {
  public:
   // Longer replies aren't logged.
   static constexpr size_t kMostReplyBytes = size_t{1} << 20;
-  // Of a read's longer reply only the digest is.
-  static constexpr size_t kMostReadBytes = 128;
   // The origins that a leader remembers in one term. A further one can't recall its attempts.
   static constexpr size_t kMostOrigins = 16 * 1024;
   // A connection's write follows its reads closely, or they have been answered.
@@ -53,6 +52,8 @@ class Notes {
   bool MayRun(const NamedAttempt& attempt) const;
   // Whether it has a name, and may not.
   bool Refuses(const NamedAttempt& attempt) const;
+  // Whether it is a write behind replies that could be lost, and that the log can't take along.
+  bool AwaitsEarlierReplies(const PeerRequest& request);
   // Adds the note of an attempt that has just run to the open batch.
   void AddReplies(const NamedAttempt& attempt, std::span<const std::string> replies,
                   const Outcome& outcome);
@@ -73,7 +74,7 @@ class Notes {
   // The partition is sealed or leads no more, which closes all attempts.
   void Forget();
   // What a former leader has added behind this entry may never be final.
-  void ForgetAfter(uint64_t index) { kept_.ForgetAfter(index); }
+  void ForgetAfter(uint64_t index);
   // Between two requests.
   void Tick(int64_t now_ms);
 
@@ -103,9 +104,8 @@ class Notes {
   // The result is valid until the next call.
   std::string_view Encode(data::NoteKind kind, const NamedAttempt& attempt,
                           std::span<const std::string> replies = {});
-  // For an attempt without effects. Empty: its replies can't be logged.
-  std::string_view EncodeIdle(const NamedAttempt& attempt, std::span<const std::string> replies,
-                              bool may_write);
+  void AddEarlierReplies(const NamedAttempt& write);
+  void Keep(const data::Note& note, uint64_t index);
   void Add(std::string_view note);
   void BeginRecall(const NamedAttempt& last);
   void AddRecalls();
@@ -121,7 +121,9 @@ class Notes {
   int64_t aged_ms_ = 0;  // see IdleReplies::Age
   std::string encoded_;
 
-  KeptNotes kept_;
+  // Those of nodes without a copy, and those of the others, which seldom ask.
+  KeptNotes asked_for_{size_t{4} << 20, 30'000};
+  KeptNotes others_{size_t{1} << 20, 10'000};
   LogNews news_;
   uint64_t final_term_ = 0;  // that of the last final entry
   uint64_t told_open_term_ = 0;

@@ -208,6 +208,14 @@ void WaitingRequests::GiveBack(BlockedRequests::Test test) {
   ServeReadyKeys();
 }
 
+void WaitingRequests::Renew(const ReplyAddress& address) {
+  std::optional<BlockedRequest> request = blocked_.Remove(address);
+  if (!request.has_value()) return;
+  LeftLine(*request);
+  host_->Requeue(partition_, std::move(*request));
+  ServeReadyKeys();
+}
+
 void WaitingRequests::NoteAuthor(const data::Author& author) {
   if (IsMark(author)) served_.Add(author, host_->clock().MonotonicMs());
 }

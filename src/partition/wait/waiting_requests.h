@@ -87,6 +87,8 @@ class WaitingRequests {
   // Gives back the requests of other nodes that pass the test, while the partition goes on leading.
   // Those over several partitions stay.
   void GiveBack(BlockedRequests::Test test);
+  // The same for one request of another node, if it waits for keys.
+  void Renew(const ReplyAddress& address);
   void ForgetUnwantedKeys();
 
   // ---- Requests of other nodes that were served; see partition/wait/served_requests.h.

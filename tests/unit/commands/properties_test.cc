@@ -80,6 +80,9 @@ TEST_CASE("the rows of each trait") {
       {kOnlyEchoes, "echo ping"},
       {kChecksHealth, "ping"},
       {kEndsConnection, "quit"},
+      {kKeepsToItself,
+       "asking client|caching client|reply client|setinfo client|setname discard himport|discard "
+       "himport|discardall himport|prepare multi quit select unwatch"},
       {kAboutCluster, "cluster|*"},
       {kCountsCopies, "cluster|wait wait waitaof"},
       {kMovesLeader, "cluster|transfer"},

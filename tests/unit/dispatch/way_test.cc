@@ -56,7 +56,7 @@ RequestFacts MakeRequest(const Command* command, unsigned with) {
           .needs_stream_ends = has(kStreamEnds),
           .needs_own_thread = has(kOwnThread),
           .is_readonly = has(kSentReadonly),
-          .is_behind_series = has(kBehindSeries),
+          .turn = has(kBehindSeries) ? Turn::kQueues : Turn::kNow,
           .open_replies = has(kBehindRequest | kBehindReply | kBehindFollowerRead),
           .pending_requests = has(kBehindRequest | kBehindFollowerRead),
           .follower_reads = has(kBehindFollowerRead)};

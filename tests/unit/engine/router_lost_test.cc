@@ -90,8 +90,7 @@ TEST_CASE_FIXTURE(Noted, "a lost write stays in doubt where the log can't tell")
   model.Submit("w1");
   FailOver();
   std::string_view error = kInDoubt;
-  SUBCASE("after a snapshot") { Hear({0, {}, {}, 0, /*has_gap=*/true}); }
-  SUBCASE("with keys in memory") { HearNote(5, NoteKind::kInMemory); }
+  SUBCASE("after a snapshot") { Hear({.notes = {}, .payloads = {}, .has_gap = true}); }
   SUBCASE("in time") { model.Advance(model.retry_timeout_ms); }
   SUBCASE("before the node stops") { model.router.Drain(); }
   SUBCASE("more than that it was applied") {
@@ -112,6 +111,70 @@ TEST_CASE_FIXTURE(Noted,
     HearTerm();
   }
   CHECK(model.AnswerOf("w1") == kLeadersLost);
+}
+
+TEST_CASE_FIXTURE(Noted, "writes in memory put only those requests in doubt that can reach it") {
+  bool reaches_memory = false;
+  SUBCASE("its own database is in memory") { reaches_memory = true; }
+  SUBCASE("another one is") {}
+  model.databases_in_memory = reaches_memory ? 0b01 : 0b10;
+  model.Submit("w1");
+  FailOver();
+  HearNote(5, NoteKind::kInMemory);
+  HearTerm();
+  CHECK(model.AnswerOf("w1") == (reaches_memory ? kInDoubt : ""));
+}
+
+TEST_CASE_FIXTURE(Noted, "an overdue write is recalled until it is closed") {
+  model.Submit("w1");
+  FailOver();
+  model.Advance(model.retry_timeout_ms);
+  CHECK(model.AnswerOf("w1") == kInDoubt);
+  CHECK(model.router.verdicts().HasDoubts());
+  (void)TakeSent();
+  model.Advance(Verdicts::kRecallAgainMs);
+  CHECK(TakeSent().at(0) == "recall 1");
+  HearTerm();
+  CHECK_FALSE(model.router.verdicts().HasDoubts());
+}
+
+TEST_CASE_FIXTURE(Noted, "a write that its leader holds goes on when the earlier reply is here") {
+  model.Submit("r1");
+  model.Submit("w2");
+  PeerReply held = PeerReply::Back(PeerOutcome::kHeld);
+  held.id = 2;
+  model.router.OnReply(link, std::move(held));
+  CHECK(model.acknowledged.empty());
+  SUBCASE("then") {
+    Answer(1, "+long", /*is_idle=*/true);
+    CHECK(model.acknowledged == std::vector<uint64_t>{2});
+  }
+  SUBCASE("and not if that is lost") {
+    FailOver();
+    CHECK(model.acknowledged.empty());
+  }
+}
+
+TEST_CASE_FIXTURE(Noted, "a node that is elected asks itself for the notes that it lacks") {
+  model.notes_source = NotesSource::kLeader;
+  model.Submit("w1");
+  model.Break(link);
+  model.Lead(RouterModel::kSelf);
+  model.Hint(0);
+  REQUIRE(!model.recalled_here.empty());
+  CHECK(model.recalled_here.back().asks_from == 1);
+}
+
+TEST_CASE_FIXTURE(Noted,
+                  "two broken links to one leader aren't two lost leaders, even without a name") {
+  model.notes_source = NotesSource::kNone;
+  model.Submit("r1");
+  for (int links = 0; links < 2; ++links) {
+    model.Break(link);
+    link = model.Connect(2);
+  }
+  CHECK(model.answers.empty());
+  CHECK(TakeSent() == Sent{"r1"});
 }
 
 TEST_CASE_FIXTURE(Noted, "a leader that still lives hasn't been ended by the request") {

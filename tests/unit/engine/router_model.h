@@ -292,6 +292,10 @@ class RouterModel final : public RouterHost {
   uint64_t AuthorNode() const override { return 7; }
   uint64_t OwnOrigin() const override { return kOrigin; }
   NotesSource NotesOf(uint32_t) const override { return notes_source; }
+  bool AnybodyJudges() const override { return anybody_judges; }
+  uint32_t DatabasesInMemory() const override { return databases_in_memory; }
+  void RecallHere(const Recall& recall) override { recalled_here.push_back(recall); }
+  void Acknowledge(uint64_t, uint64_t id) override { acknowledged.push_back(id); }
   void RunHere(std::shared_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
   void Fence(uint32_t) override { to_core.push_back(nullptr); }
   void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) override {
@@ -326,6 +330,10 @@ class RouterModel final : public RouterHost {
   bool last_in_doubt = false;
   bool peers_live = false;
   bool is_sealed = false;
+  bool anybody_judges = false;
+  uint32_t databases_in_memory = 0;
+  std::vector<Recall> recalled_here;
+  std::vector<uint64_t> acknowledged;
   NotesSource notes_source = NotesSource::kNone;
   size_t passed_on = 0;
   std::vector<std::string> executed;           // with effect, in this order

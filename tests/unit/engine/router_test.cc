@@ -207,10 +207,12 @@ TEST_CASE("a read whose leader vanished is repeated once at most") {
   RouterModel& model = led.model;
   model.Submit("r1");
   model.Break(led.link);
+  model.Lead(2);
   const uint64_t second = model.Connect(2);
   CHECK(model.links[second].out.size() == 1);
   model.Submit("r2");
   model.Break(second);
+  model.Lead(2);
   CHECK(model.AnswerOf("r1") == kLeadersLost);
   CHECK(model.AnswerOf("r2").empty());
   const uint64_t third = model.Connect(2);

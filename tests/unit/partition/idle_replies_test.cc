@@ -40,6 +40,38 @@ TEST_CASE("a write takes the unanswered replies of its own connection along, eac
   }
 }
 
+TEST_CASE("a write may run only if the log can answer all that is before it") {
+  IdleReplies replies;
+  const auto may_run = [&replies](const NamedAttempt& write, bool is_for_memory = false) {
+    return replies.HasAllBefore(write, /*recalled=*/0, is_for_memory);
+  };
+  const std::string half(IdleReplies::kMostTakenBytes / 2, 'n');
+  replies.Keep(Chained(1, 0, 0), half);
+  replies.Keep(Chained(2, 1, 1), half);
+  CHECK(may_run(Chained(3, 2, 2)));
+  CHECK_FALSE(replies.HasAllBefore(Chained(3, 2, 2), /*recalled=*/1, false));
+  SUBCASE("not behind too many bytes, unless the origin has some of them") {
+    replies.Keep(Chained(3, 2, 2), half);
+    CHECK_FALSE(may_run(Chained(4, 3, 3)));
+    CHECK(may_run(Chained(4, 3, 2)));
+  }
+  SUBCASE("not behind a reply of which nothing is known") {
+    replies.Keep(Chained(4, 3, 3), "short");
+    CHECK_FALSE(may_run(Chained(5, 4, 4)));
+  }
+  SUBCASE("an earlier write stands for all before it") {
+    replies.NoteWrite(Chained(3, 2, 2), /*saw_memory=*/false);
+    replies.Keep(Chained(4, 3, 3), half);
+    CHECK(may_run(Chained(5, 4, 4)));
+  }
+  SUBCASE("only a write to memory follows what has seen memory") {
+    replies.NoteReadInMemory(Chained(3, 2, 2));
+    CHECK_FALSE(may_run(Chained(4, 3, 3)));
+    CHECK(may_run(Chained(4, 3, 3), /*is_for_memory=*/true));
+    CHECK(TakenBy(&replies, Chained(4, 3, 3)).size() == 2);
+  }
+}
+
 TEST_CASE("idle replies make room for newer ones, and go when they are old") {
   IdleReplies replies;
   const std::string note(1000, 'n');

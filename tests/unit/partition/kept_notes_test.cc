@@ -15,11 +15,13 @@ void KeepNote(KeptNotes* kept, uint64_t origin, uint64_t number, uint64_t index,
               NoteKind kind = NoteKind::kReplies, const std::string& reply = "+OK\r\n") {
   std::string record;
   data::AppendNote(&record, {origin, number, kind, /*is_asked_for=*/true}, {&reply, 1});
-  kept->Add(data::NoteIn(record), index, /*now_ms=*/static_cast<int64_t>(index));
+  kept->Add(data::NoteIn(record), index);
+  if (index < 50) kept->Tick(/*now_ms=*/static_cast<int64_t>(index));
 }
 
 NotesAnswer AnswerOf(const KeptNotes& kept, uint64_t first, uint64_t last) {
   NotesAnswer answer{.origin = 1, .first = first, .last = last};
+  data::AppendPayloadHeader(&answer.notes);
   kept.Tell(&answer);
   return answer;
 }
@@ -33,7 +35,9 @@ NoteNumbers NumbersIn(const NotesAnswer& answer) {
 }
 
 TEST_CASE("kept notes: an origin gets those that it asks for, and learns how far back they reach") {
-  KeptNotes kept;
+  constexpr size_t kMostBytes = size_t{1} << 20;
+  constexpr int64_t kKeptMs = 1000;
+  KeptNotes kept(kMostBytes, kKeptMs);
   CHECK(AnswerOf(kept, 1, 9).complete_after_index == UINT64_MAX);
   kept.Begin({40, 3});
   for (uint64_t number = 1; number <= 5; ++number) KeepNote(&kept, 1, number, 40 + number);
@@ -50,19 +54,20 @@ TEST_CASE("kept notes: an origin gets those that it asks for, and learns how far
     CHECK(NumbersIn(AnswerOf(kept, 1, 9)) == NoteNumbers{1, 2, 3});
   }
   SUBCASE("old ones go, and the answer says so") {
-    kept.Tick(KeptNotes::kKeptMs + 43);
+    kept.Tick(kKeptMs + 43);
     CHECK(NumbersIn(AnswerOf(kept, 1, 5)) == NoteNumbers{3, 4, 5, 8});
     CHECK(AnswerOf(kept, 1, 5).dropped == 2);
   }
   SUBCASE("so do those for which there is no room") {
-    KeepNote(&kept, 2, 4, 48, NoteKind::kReplies, std::string(KeptNotes::kMostBytes, 'x'));
+    KeepNote(&kept, 2, 4, 48, NoteKind::kReplies, std::string(kMostBytes, 'x'));
     CHECK(NumbersIn(AnswerOf(kept, 1, 9)).empty());
     CHECK(AnswerOf(kept, 1, 9).dropped == 8);
   }
   SUBCASE("with too many origins nothing earlier is known of any") {
-    for (uint64_t origin = 10; origin < 20 + KeptNotes::kMostOrigins; ++origin)
+    for (uint64_t origin = 10; origin < 2000 + KeptNotes::kMostOrigins; ++origin)
       KeepNote(&kept, origin, 1, 50);
-    kept.Tick(2 * KeptNotes::kKeptMs);
+    kept.Tick(50);
+    kept.Tick(2 * kKeptMs);
     CHECK(AnswerOf(kept, 1, 9).complete_after_index == 50);
     CHECK(AnswerOf(kept, 1, 9).complete_after_term == UINT64_MAX);
   }
