@@ -3,8 +3,9 @@
 // behind the writes, counts errors instead of ending at the first, and knows the tail of latencies.
 //
 //   load --port N [--host H] [--clients 50] [--pipeline 1] [--seconds 5] [--requests N]
-//        [--command set|get|mixed|once|mset] [--keys 100000] [--bytes 64] [--wait N] [--wait-ms 0]
-//        [--every S] [--nodes 1] [--hot PERCENT] [--hot-kind exec|list|script|once]
+//        [--command set|get|mixed|once|mset|publish|script] [--keys 100000] [--bytes 64]
+//        [--wait N] [--wait-ms 0] [--every S] [--nodes 1] [--hot PERCENT] [--hot-kind
+//        exec|list|script|once]
 //
 // Ends after --seconds or, when that is sooner, after --requests operations. --wait N: `WAIT N
 // wait-ms` behind the last SET of each pipeline; it counts into the latency, not into the
@@ -15,7 +16,8 @@
 // fails for all of them. --nodes N: the clients take turns at N ports in a row. --hot: this share
 // of the operations is an EXEC on three small keys that all clients change. list: one of them is
 // the list `backlog`, which gets a push and a pop. script: EVAL in place of EXEC. once: that behind
-// ONCE. mset has ten keys.
+// ONCE. mset has ten keys. publish: every other operation is a PUBLISH behind a SET. script: EVAL
+// of a SET.
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
@@ -265,7 +267,11 @@ class Load {
       const bool once = options_.command == "once";
       const bool set =
           once || options_.command == "set" || (options_.command == "mixed" && rng_.Chance(1, 5));
-      if (once) {
+      if (options_.command == "publish") {
+        i % 2 == 0 ? Append(&out, {"SET", key, value_}) : Append(&out, {"PUBLISH", "changed", key});
+      } else if (options_.command == "script") {
+        Append(&out, {"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", key, value_});
+      } else if (once) {
         Append(&out, {"ONCE", NewId(), "SET", key, value_});
       } else if (set) {
         Append(&out, {"SET", key, value_});
@@ -399,7 +405,7 @@ bool ParseOptions(int argc, char** argv, Options* options) {
          options->hot_percent <= 100 && options->clients > 0 && options->pipeline > 0 &&
          options->keys > 0 &&
          (command == "set" || command == "get" || command == "mixed" || command == "once" ||
-          command == "mset") &&
+          command == "mset" || command == "publish" || command == "script") &&
          (kind == "exec" || kind == "list" || kind == "script" || kind == "once");
 }
 
@@ -409,12 +415,12 @@ bool ParseOptions(int argc, char** argv, Options* options) {
 int main(int argc, char** argv) {
   holdfast::bench::Options options;
   if (!holdfast::bench::ParseOptions(argc, argv, &options)) {
-    std::fprintf(
-        stderr,
-        "usage: load --port N [--host H] [--clients N] [--pipeline N] [--seconds S] "
-        "[--requests N] [--command set|get|mixed|once|mset] [--keys N] [--bytes N] [--wait N] "
-        "[--wait-ms N] [--every S] [--nodes N] [--hot PERCENT] [--hot-kind "
-        "exec|list|script|once]\n");
+    std::fprintf(stderr,
+                 "usage: load --port N [--host H] [--clients N] [--pipeline N] [--seconds S] "
+                 "[--requests N] [--command set|get|mixed|once|mset|publish|script] [--keys N] "
+                 "[--bytes N] [--wait N] "
+                 "[--wait-ms N] [--every S] [--nodes N] [--hot PERCENT] [--hot-kind "
+                 "exec|list|script|once]\n");
     return 2;
   }
   holdfast::bench::Load(options).Run();

@@ -54,6 +54,17 @@ bool HasNotes(uint64_t seed, Mutant mutant) {
                                        IsOfSendersReads(mutant) || IsOfHandovers(mutant);
 }
 
+void ChooseBySeed(uint64_t seed, Mutant mutant, NodeOptions* options) {
+  options->drops_values = seed % 3 == 1;
+  options->gives_way = seed % 4 == 1;
+  options->piece_bytes = seed % 2 == 0 ? 2 : 0;  // most values are longer than a few of them
+  options->folds = seed % 13 >= 9;
+  // These have distributed transactions, and many of their writes end in doubt.
+  options->is_impatient =
+      mutant == Mutant::kNone ? seed % 42 == 14 : mutant == Mutant::kDoubtForgotten;
+  if (options->is_impatient) options->retry_timeout_ms = 20;
+}
+
 }  // namespace
 
 // ---- MachineClock
@@ -330,14 +341,8 @@ World::World(uint64_t seed, Mutant mutant)
   MaybeAddRot(&options);
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
   options.retry_timeout_ms = 100 + static_cast<int64_t>(rng_.Below(1500));
-  options.is_impatient =
-      mutant == Mutant::kDoubtForgotten || (mutant == Mutant::kNone && seed % 46 == 14);
-  if (options.is_impatient) options.retry_timeout_ms = 20;
+  ChooseBySeed(seed, mutant, &options);
   options.group = RandomGroupConfig();
-  options.drops_values = seed % 3 == 1;
-  options.gives_way = seed % 4 == 1;
-  options.piece_bytes = seed % 2 == 0 ? 2 : 0;  // most values are longer than a few of them
-  options.folds = seed % 13 >= 9;
   if (!rng_.Chance(1, 2)) snapshot_rate_ = 50'000;
   raft::Membership founding;
   for (raft::NodeId id = 1; id <= founders_; ++id) founding.voters.push_back(id);

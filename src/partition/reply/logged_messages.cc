@@ -80,7 +80,8 @@ void LoggedMessages::Repeat() {
   last_number_ = 0;
   kept_bytes_ = 0;
   std::deque<Kept> all = std::exchange(kept_, {});
-  if (last_change_.has_value()) all.push_back(*std::exchange(last_change_, std::nullopt));
+  if (last_change_.has_value()) all.push_back(std::move(*last_change_));
+  last_change_.reset();
   const int64_t now_ms = host_->clock().MonotonicMs();
   for (Kept& kept : all) {
     kept.envelope.place.is_repeated = true;
