@@ -163,7 +163,8 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
       is_closed || request.IsOutdatedIn(partition->leadership().term()) || IsLate(request);
   const uint64_t period = is_outdated ? 0 : partition->ready_period();
   if (!guard_.Admit(request.sender->id, request.partition, request.epoch, period)) {
-    return ReplyToPeer(origin.place, PeerReply::Back(PeerOutcome::kNotLeader));
+    // If it was held, its connection goes on only when this reply is acknowledged.
+    return SendOwedReply(origin.place, PeerReply::Back(PeerOutcome::kNotLeader));
   }
   if (partition->notes().AwaitsEarlierReplies(request)) {
     // It comes here again when its sender has them all.

@@ -483,7 +483,11 @@ void Router::LoseAll(uint32_t partition) {
 void Router::OnReply(uint64_t link, PeerReply&& reply) {
   const auto it = sent_.find(reply.id);
   // It was given up, or its client cancelled it.
-  if (it == sent_.end() || it->second->link != link) return;
+  if (it == sent_.end() || it->second->link != link) {
+    // Its leader then takes it for late, and lets its connection go on.
+    if (reply.outcome == PeerOutcome::kHeld) host_->Acknowledge(link, reply.id);
+    return;
+  }
   if (reply.outcome == PeerOutcome::kHeld) return ReleaseHeld(reply.id);
   if (reply.is_idle && reply.outcome == PeerOutcome::kDone && KeepIfEarly(*it->second, &reply))
     return;

@@ -155,6 +155,16 @@ TEST_CASE_FIXTURE(Noted, "a write that its leader holds goes on when the earlier
   }
 }
 
+TEST_CASE_FIXTURE(Noted, "a held write that was given up doesn't hold its connection for ever") {
+  model.Submit("w1");
+  const uint64_t former = link;
+  FailOver();
+  PeerReply held = PeerReply::Back(PeerOutcome::kHeld);
+  held.id = 1;
+  model.router.OnReply(former, std::move(held));
+  CHECK(model.acknowledged == std::vector<uint64_t>{1});
+}
+
 TEST_CASE_FIXTURE(Noted, "a node that is elected asks itself for the notes that it lacks") {
   model.notes_source = NotesSource::kLeader;
   model.Submit("w1");
