@@ -384,7 +384,7 @@ def keys_that_a_script_has_not_declared_count_wherever_it_runs():
                         early = told(reader)
                         assert is_first or not early, (requests, early)
                         writer("SET", key, "new")
-                        assert early or told(reader) == [[key]], requests
+                        assert early or reader.read() == Push([b"invalidate", [key.encode()]]), requests
 
     check(Server(cores=2, partitions=2))
     lead_all(nodes[0], 2)
@@ -409,6 +409,7 @@ def what_no_table_can_track_is_told_behind_the_reply():
     ):
         assert not isinstance(reader.ask(*request), (Push, ReplyError)), request
         equal(reader.read(), Push([b"invalidate", names and [name.encode() for name in names]]))
+        assert told(reader) in ([], [names]), "it may be told twice"
 
 
 @test
