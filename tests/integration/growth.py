@@ -211,6 +211,7 @@ def a_transaction_in_memory_ends_at_twice_maxmemory():
     for partitions in (1, 4):
         server = cache(partitions=partitions, maxmemory="20mb")
         with server.client() as c:
+            c("CONFIG", "SET", "maxmemory-policy", "volatile-lru")  # or the source might be evicted meanwhile
             c("SET", "source", "x" * 1_000_000)
             before_kb = server.peak_kb()
             assert str(executed(c, [("COPY", "source", f"k{i}") for i in range(200)])).count("twice as much") == 1

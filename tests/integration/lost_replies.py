@@ -255,7 +255,7 @@ def blocking_reads_outlast_a_short_loss_of_the_majority():
         wait_for("there is a leader", lambda: c.ask("MSET", A2 + "x", 1, B + "x", 1) == "OK" and c.ask("DBSIZE") == 3)
         c.pipeline([("RPUSH", A2, "job", "job"), ("XADD", A, "1-1", "f", "v")])
         equal([client.read()[-1] for client in clients[len(brief) : -1]], [b"job", b"job"])
-        equal(clients[-1].read()[0][1], [[b"1-1", [b"f", b"v"]]])
+        equal(clients[-1].read(), [[A.encode(), [[b"1-1", [b"f", b"v"]]]]])
         lead_all(leader, 4)
         began = time.monotonic()
         with paused(nodes[1]), paused(nodes[2]):

@@ -2,6 +2,7 @@
 """Requests that wait for a partition: they keep their order, get their turn, and hold up nobody afterwards."""
 # also under: tsan
 
+import select
 import signal
 import threading
 import time
@@ -140,6 +141,9 @@ def while_its_leader_steps_down(held: list[tuple], later: list[tuple]) -> tuple[
         finally:
             for each in rest:
                 each.process.send_signal(signal.SIGCONT)
+        # If nothing was logged behind them, the script and its end are undone, and it runs at the next leader.
+        with old.client() as again:
+            wait_for("the script is over", lambda: select.select([script.socket], [], [], 0)[0] or again.ask("SCRIPT", "KILL") is None)
         return c.read_n(len(held + later)), c("GET", A)
 
 

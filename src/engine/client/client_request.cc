@@ -53,9 +53,10 @@ bool IsPipelined(const Client& client) {
   return client.fd >= 0 && client.tracking == nullptr && client.core->engine().in_cluster();
 }
 
-// The node's own clients wait where they need an order.
+// The node's own clients wait where they need an order. The operations of a request that runs alone
+// are its parts.
 bool IsLoose(const Client& client, const Command* command) {
-  if (client.user == nullptr || client.asked_slots) return true;
+  if (client.user == nullptr || client.asked_slots || client.open.runs_alone) return true;
   return client.core->config().reads == Reads::kLocal && command != nullptr && IsKeyRead(*command);
 }
 

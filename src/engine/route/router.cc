@@ -614,18 +614,21 @@ void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
   const auto is_overdue = [now_ms](const auto& r) {
     return r->deadline_ms <= now_ms || !r->retry.MayBegin(now_ms);
   };
+  const bool led = host_->Leads(partition) || host_->LeaderOf(partition) != raft::kNoNode;
   Requests overdue;
   // Those that came back wait for all that is outstanding, which may take any time.
   for (Requests* const requests : {&lane.back, &lane.held}) {
     if (std::ranges::none_of(*requests, is_overdue)) continue;
     for (auto& routed : std::exchange(*requests, {})) {
-      if (is_overdue(routed) && GraceOf(*routed, {&partition, 1}) == Grace::kWaitsOn) {
+      // One that blocks would get an error just as the next leader is found.
+      const bool is_about_to_leave = requests == &lane.back && routed->blocks() && led;
+      if (is_overdue(routed) &&
+          (is_about_to_leave || GraceOf(*routed, {&partition, 1}) == Grace::kWaitsOn)) {
         routed->deadline_ms = now_ms + kAbandonMs;
       }
       (is_overdue(routed) ? overdue : *requests).push_back(std::move(routed));
     }
   }
-  const bool led = host_->Leads(partition) || host_->LeaderOf(partition) != raft::kNoNode;
   for (auto& routed : overdue) {
     if (GraceOf(*routed, {&partition, 1}) == Grace::kTimesOut) {
       PeerReply null = routed->TimedOut();
