@@ -148,7 +148,7 @@ constexpr MutantRow kMutants[] = {
     {&kGroups, "aborted-note-counts", Mutant::kAbortedNoteCounts, 37},
     {&kGroups, "member-not-noted", Mutant::kMemberNotNoted, 70},
     {&kGroups, "term-not-compared", Mutant::kTermNotCompared, 1},
-    {&kGroups, "bytes-not-compared", Mutant::kBytesNotCompared, 994},
+    {&kGroups, "bytes-not-compared", Mutant::kBytesNotCompared, 4863},
     {&kGroups, "untold-is-undone", Mutant::kUntoldIsUndone, 57},
     {&kGroups, "undone-refused", Mutant::kUndoneRefused, 5},
     {&kGroups, "undone-out-of-order", Mutant::kUndoneOutOfOrder, 23},
