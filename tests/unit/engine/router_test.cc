@@ -333,6 +333,7 @@ TEST_CASE("who waits at a leader that vanishes goes on waiting, unless two vanis
     model.Advance(RetryState::kOnlyWaitsMs + 1);
     model.Break(link);
     CHECK(model.AnswerOf("l1").empty());
+    model.Lead(2);
     link = model.Connect(2);
   }
   model.Settle();
