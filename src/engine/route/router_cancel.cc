@@ -11,6 +11,7 @@
 namespace holdfast::engine {
 
 bool Router::SendCancel(const Routed& routed) {
+  CHECK(routed.cancel.has_value());
   const PeerCancel cancel{routed.request.id, routed.request.partition, *routed.cancel};
   return host_->Send(routed.link, transport::ItemKind::kCancel, EncodePeerCancel(cancel),
                      routed.reply.client);
