@@ -100,21 +100,13 @@ void UnsubscribeFrom(SessionContext& ctx, SubscriptionKind kind) {
   ctx.reply.Integer(CountFor(client, kind));
 }
 
-PubSub::Done AnswerAt(Core* core, const engine::ReplyAddress& address) {
-  return [core, address](int64_t receivers) {
-    std::string reply;
-    resp::Writer(&reply).Integer(receivers);
-    core->Deliver(address, std::move(reply));
-  };
-}
-
 // For a transaction with commands on keys: publishes when it is committed. The client's next
 // request waits for that, so that its messages keep their order.
 void PublishWhenCommitted(SessionContext& ctx, const PubSub::Publication& publication) {
   Core* core = &ctx.core;
   const engine::ReplyAddress address = ctx.Defer();
   core->pubsub().PublishBehind(ctx.behind->partition, ctx.behind->gate, publication,
-                               AnswerAt(core, address),
+                               core->pubsub().AnswerAt(address),
                                [core, address, is_write = ctx.behind->is_write](bool proposed) {
                                  std::string reply;
                                  resp::Writer(&reply).Error(engine::LostReply(is_write, proposed));
@@ -124,7 +116,7 @@ void PublishWhenCommitted(SessionContext& ctx, const PubSub::Publication& public
 
 // For a transaction in which a script follows: the message has to go the way of that script's.
 void PublishOnPartition(engine::ExecContext& ctx) {
-  PubSub::PublishWhenCommitted(&ctx, {ctx.command.is_sharded(), ctx.args[1], ctx.args[2]});
+  ctx.PublishWhenCommitted({ctx.command.is_sharded(), ctx.args[1], ctx.args[2]});
   ctx.reply.Ok();  // the client gets what ReplyReceivers answers
 }
 
@@ -144,6 +136,7 @@ void ReplyReceivers(SessionContext& ctx, bool sharded) {
 }
 
 void PublishTo(SessionContext& ctx, bool sharded) {
+  ctx.client.has_published = true;
   if (ctx.behind != nullptr && ctx.behind->has_published) return ReplyReceivers(ctx, sharded);
   const PubSub::Publication publication{sharded, ctx.args[1], ctx.args[2]};
   if (ctx.behind != nullptr) {
@@ -164,7 +157,7 @@ void PublishTo(SessionContext& ctx, bool sharded) {
   const std::optional<int64_t> receivers = pubsub.Publish(publication, [&] {
     const engine::ReplyAddress address = defer();
     replies.Settle(address.slot);
-    return AnswerAt(&ctx.core, address);
+    return pubsub.AnswerAt(address);
   });
   if (receivers.has_value()) ctx.reply.Integer(*receivers);
 }
@@ -258,19 +251,19 @@ constexpr Row kPubsubRows[] = {
     Row("subscribe", Subscribe, -2, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "channel [channel ...]", "Has the messages of channels sent to this connection",
         "O(N) for N channels")
-        .Traits(kRunsWhileSubscribed)
+        .Traits(kRunsWhileSubscribed | kTiesToCore)
         .Channels(ChannelUse::kSubscribes)
         .NotOverHttp(kUseEvents),
     Row("psubscribe", Psubscribe, -2, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
         "pattern [pattern ...]", "Subscribes to all channels whose names fit patterns",
         "O(N) for N patterns")
-        .Traits(kRunsWhileSubscribed)
+        .Traits(kRunsWhileSubscribed | kTiesToCore)
         .Channels(ChannelUse::kPatterns)
         .NotOverHttp(kUseEvents),
     Row("ssubscribe", Ssubscribe, -2, kPubsub | kNoscript | kLoading | kStale,
         KeysFrom(1, -1, 1, kKeyNotKey), "7.0.0", "shardchannel [shardchannel ...]",
         "Has the messages of shard channels sent to this connection", "O(N) for N channels")
-        .Traits(kRunsWhileSubscribed)
+        .Traits(kRunsWhileSubscribed | kTiesToCore)
         .Channels(ChannelUse::kSubscribes)
         .NotOverHttp(kUseRedisPort),
     Row("unsubscribe", Unsubscribe, -1, kPubsub | kNoscript | kLoading | kStale, "2.0.0",

@@ -1,6 +1,8 @@
 #include "base/processors.h"
 
+#include <pthread.h>
 #include <sched.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <ctime>
@@ -8,6 +10,7 @@
 #include <string>
 #include <thread>
 
+#include "base/check.h"
 #include "base/control_groups.h"
 
 namespace holdfast {
@@ -23,17 +26,27 @@ uint32_t ProcessorsInAffinity() {
 
 }  // namespace
 
-int64_t ThreadCpuNs() {
+int64_t ThreadCpuNs() { return ThreadClock().CpuNs(); }
+
+ThreadClock ThreadClock::OfThisThread() {
+  ThreadClock clock;
+  CHECK(pthread_getcpuclockid(pthread_self(), &clock.id_) == 0);
+  return clock;
+}
+
+int64_t ThreadClock::CpuNs() const {
   timespec now{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  clock_gettime(id_, &now);
   return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
 }
 
-uint64_t RunnableNs(int thread_id) {
-  std::ifstream in("/proc/self/task/" + std::to_string(thread_id) + "/schedstat");
-  uint64_t ran_ns = 0;
-  uint64_t waited_ns = 0;
-  return in >> ran_ns >> waited_ns ? ran_ns + waited_ns : 0;
+int64_t IdleProcessorsNs() {
+  std::ifstream in("/proc/stat");
+  std::string skipped;
+  int64_t idle_ticks = 0;
+  int64_t disk_wait_ticks = 0;
+  in >> skipped >> skipped >> skipped >> skipped >> idle_ticks >> disk_wait_ticks;
+  return (idle_ticks + disk_wait_ticks) * (1'000'000'000 / sysconf(_SC_CLK_TCK));
 }
 
 uint32_t UsableProcessors() {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <ctime>
 
 namespace holdfast {
 
@@ -12,8 +13,19 @@ uint32_t UsableProcessors();
 // The calling thread's CPU time so far. A system call.
 int64_t ThreadCpuNs();
 
-// For how long this thread of the process has run or waited for a processor, ever; 0 when the
-// kernel doesn't tell. Reads a small file of it.
-uint64_t RunnableNs(int thread_id);
+// The CPU time of one thread, for others to read.
+class ThreadClock {
+ public:
+  static ThreadClock OfThisThread();
+  // A system call. 0 when the thread has ended.
+  int64_t CpuNs() const;
+
+ private:
+  clockid_t id_ = CLOCK_THREAD_CPUTIME_ID;
+};
+
+// For how long all processors of the machine together have had nothing to run; 0 when the kernel
+// doesn't tell. Reads a file of it.
+int64_t IdleProcessorsNs();
 
 }  // namespace holdfast

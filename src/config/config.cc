@@ -153,12 +153,7 @@ uint64_t Config::MaxmemoryClientsBytes() const {
 int64_t Config::CoreCount() const { return cores > 0 ? cores : UsableProcessors(); }
 
 uint32_t Config::NewPartitions() const {
-  // Two cores have enough to do with one partition: the second one logs, stores and forwards.
-  constexpr int64_t kCoresOfOne = 2;
-  // More would only make transactions wider.
-  constexpr int64_t kMost = 16;
-  if (partitions != 0) return static_cast<uint32_t>(partitions);
-  return CoreCount() <= kCoresOfOne ? 1 : static_cast<uint32_t>(std::min(CoreCount(), kMost));
+  return partitions != 0 ? static_cast<uint32_t>(partitions) : 1;
 }
 
 std::string Config::SnapshotName() const { return dbfilename.empty() ? "dump.rdb" : dbfilename; }

@@ -161,6 +161,7 @@ struct Config {
   Durability durability = Durability::kFsync;
   LogWriter log_writer = LogWriter::kAuto;
   bool io_uring = true;
+  bool spread_clients = false;
   int64_t flush_interval_ms = 0;
   uint64_t flush_max_bytes = 0;
   uint64_t flush_table_bytes = 0;

@@ -284,11 +284,15 @@ constexpr Option kOptions[] = {
      .meaning = "Threads that execute commands; 0: one for each CPU, and no more than a container "
                 "may use. It may differ at every start.",
      .max = 1024, .field = &Config::cores},
+    {.section = kData, .name = "spread-clients", .type = OptionType::kBool, .default_value = "no",
+     .meaning = "Whether all cores get the same number of clients. Otherwise clients stay on as few "
+                "cores as their load needs, which takes less CPU time.",
+     .flags = kRuntime, .field = &Config::spread_clients},
     {.section = kData, .name = "partitions", .type = OptionType::kInteger, .default_value = "0",
      .meaning = "Into how many parts the slots of a new data directory are divided; they split and "
-                "merge by themselves later. Another number at a later start is refused. 0: the one "
-                "that the directory or the cluster began with; in a new one as many as cores, but "
-                "one for two cores and 16 at most.",
+                "merge by themselves later, but don't merge below this number. Another number at a "
+                "later start is refused. 0: a new directory begins with one partition, and idle "
+                "ones merge down to one.",
      .max = 1024, .field = &Config::partitions},
     {.section = kData, .name = "partition-max-bytes", .type = OptionType::kMemory,
      .default_value = "1gb", .unit = "bytes",
@@ -542,7 +546,7 @@ constexpr Option kOptions[] = {
     {.section = kCluster, .name = "rebalance-period", .type = OptionType::kInteger,
      .default_value = "10000", .unit = "milliseconds",
      .meaning = "How often a node measures its load. Leaders move by the mean of 30 periods, a "
-                "partition is split after 3 busy ones and merged after 360 idle ones, and a copy "
+                "partition is split after 2 busy ones and merged after 360 idle ones, and a copy "
                 "that was borrowed stays for 6.",
      .flags = kRuntime | kShared, .min = 50, .max = 3600000, .field = &Config::rebalance_period_ms},
     {.section = kCluster, .name = "reads", .type = OptionType::kEnum, .default_value = "quorum",

@@ -51,7 +51,10 @@ size_t TableDescriptors() {
 
 size_t MostStores(const Config& config) {
   const int64_t spare = std::min<int64_t>(DescriptorLimit() / 48, 1024);
-  return static_cast<size_t>(config.NewPartitions() + 1 + spare);  // and the meta group's
+  constexpr int64_t kMostForCores = 16;
+  const int64_t partitions =
+      config.partitions != 0 ? config.partitions : std::min(config.CoreCount(), kMostForCores);
+  return static_cast<size_t>(partitions + 1 + spare);  // and the meta group's
 }
 
 size_t HttpConnections() {

@@ -5,9 +5,12 @@
 #include <string>
 #include <utility>
 
+#include "access/acl_check.h"
 #include "base/check.h"
 #include "base/numbers.h"
 #include "config/audit.h"
+#include "dispatch/bundles.h"
+#include "dispatch/copy_reads.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gather.h"
 #include "dispatch/missing_commands.h"
@@ -240,14 +243,6 @@ bool MustWait(const Client& client, const Command& command, Args args, const Des
                   : std::ranges::any_of(client.core->engine().map().partition_ids(), is_full);
 }
 
-// Whether the request is about keys and would overtake reads that this node is still answering as a
-// follower.
-bool MustWaitForReads(const Client& client, const Command& command, const Destination& where) {
-  if (client.follower_slots.empty()) return false;
-  if (IsKeyRead(command)) return where.is_multi_partition();
-  return command.route != Route::kSession || command.has(kRunsQueued) || command.has(kWatchesKeys);
-}
-
 void NoticeEndOfSeries(Client* client) {
   const Pipeline* const pipeline = client->core->forwarding().FindPipeline(client->id);
   if (pipeline == nullptr || pipeline->operations.back()->LetsFollow()) client->series_bytes = 0;
@@ -292,11 +287,14 @@ void RunNow(Client* client, const Command& command, Args args, const Destination
   if (!without_log.empty()) tracking.TellChanged(client, without_log);
 }
 
-// Whether the client is to be served by core 0, where replicas get what is written.
-bool MustMove(const Client& client, const Command& command) {
-  return command.has(kAtFirstCore) && client.core->number() != 0 && !client.in_multi &&
-         client.watched.empty() && !client.subscribed() && client.tracking == nullptr &&
-         !client.has_feeds();
+// Whether the client leaves for another core, which takes this request. Replicas get what is
+// written at core 0.
+bool MovesFor(Client* client, const Command& command) {
+  if (client->in_multi) return false;
+  if (command.has(kTiesToCore)) return client->MoveBeforeTying();
+  return command.has(kAtFirstCore) && client->core->number() != 0 && client->watched.empty() &&
+         !client->subscribed() && client->tracking == nullptr && !client->has_feeds() &&
+         client->MoveToFirstCore();
 }
 
 bool HasMonitors(const Core& core) {
@@ -310,9 +308,9 @@ bool IsOrdinary(const Client& client) {
   Core& core = *client.core;
   return !client.in_multi && client.tracking == nullptr && !client.subscribed() &&
          client.reply_mode == ReplyMode::kOn && client.pause_ticket == 0 &&
-         client.series_bytes == 0 && client.follower_slots.empty() && !core.router().crowded() &&
-         !core.redirect_after_removal && core.engine().busy_partitions() == 0 &&
-         !core.access().doubts_users() && core.pause().until_ms == 0 && !HasMonitors(core);
+         client.series_bytes == 0 && !core.router().crowded() && !core.redirect_after_removal &&
+         core.engine().busy_partitions() == 0 && !core.access().doubts_users() &&
+         core.pause().until_ms == 0 && !HasMonitors(core);
 }
 
 // Ends a request that is to be dispatched again.
@@ -375,6 +373,25 @@ void NoteQueuedWrites(Client* client) {
   client->written_databases = databases.value_or(client->written_databases);
 }
 
+// The usual node: no request on keys has a hop to make.
+bool LeadsAllHere(const Core& core) {
+  const SlotMap& map = core.engine().map();
+  return !map.is_divided() && map.first().core == core.number() && map.first().standing->leads();
+}
+
+}  // namespace
+
+bool IsAllowed(const Client& client, const Request& request) {
+  if (client.unrestricted || client.user == nullptr) return true;
+  return CheckAcl(*client.user, request).allowed();
+}
+
+Dispatched AwaitEarlierRequests(Client* client) {
+  client->waits_for_others = true;
+  client->MarkDirty();  // its flush has it told when gates open
+  return PutOff(client);
+}
+
 void NoteTaken(Client* client, const Command& command, Args args) {
   client->last_command = &command;
   ++client->commands;
@@ -384,8 +401,6 @@ void NoteTaken(Client* client, const Command& command, Args args) {
     client->written_databases = WrittenDatabases({&command, args, client->db});
   }
 }
-
-}  // namespace
 
 void AfterRequest(Client* client, const Command* command) {
   // A pause held the request, and another reason to look at it again has ended that.
@@ -426,11 +441,7 @@ Dispatched DispatchTo(Client* client, const Command& command, Args args) {
   const bool is_ordinary = IsOrdinary(*client);
   if (!is_ordinary && client->series_bytes != 0) NoticeEndOfSeries(client);
   const Turn turn = TurnOf(client, command, args, where);
-  if (turn == Turn::kWaits || (!is_ordinary && MustWaitForReads(*client, command, where))) {
-    client->waits_for_others = true;
-    client->MarkDirty();  // its flush has it told when gates open
-    return PutOff(client);
-  }
+  if (turn == Turn::kWaits) return AwaitEarlierRequests(client);
   client->map_epoch = map.epoch();
   if (!is_ordinary && core->router().crowded() && MustWait(*client, command, args, where)) {
     core->WaitForRoom(client);
@@ -442,7 +453,10 @@ Dispatched DispatchTo(Client* client, const Command& command, Args args) {
     const std::optional<Dispatched> stopped = RefuseOrHold(client, command, args, where, queued);
     if (stopped.has_value()) return *stopped;
   }
-  if (MustMove(*client, command) && client->MoveToFirstCore()) return PutOff(client);
+  if (MovesFor(client, command)) return PutOff(client);
+  const CopyUse copy =
+      core->engine().in_cluster() ? AskForCopy(client, command, args, where) : CopyUse::kNone;
+  if (copy == CopyUse::kWaits) return PutOff(client);
   std::vector<std::string_view> named;
   if (!queued && !NameFields(client, command, &args, &named)) return Dispatched::kDone;
   NoteTaken(client, command, args);
@@ -451,9 +465,11 @@ Dispatched DispatchTo(Client* client, const Command& command, Args args) {
   const bool shows_itself = early || queued || (client->in_multi && command.has(kRunsQueued));
   if (early && HasMonitors(*core)) FeedMonitors(core, client->db, client->address, command, args);
   client->turn = turn;
+  client->reads_copy = copy == CopyUse::kNow;
   NoteTurn(client, command, args, where);
   queued ? Queue(client, command, args, where) : RunNow(client, command, args, where);
   client->turn = Turn::kNow;
+  client->reads_copy = false;
   // After the command, as in Redis: a client in MONITOR that sends RESET isn't shown it.
   if (!shows_itself && HasMonitors(*core)) {
     FeedMonitors(core, client->db, client->address, command, args);
@@ -469,14 +485,27 @@ bool MayBeSimple(const Command& command) {
          !command.has(kBlocking) && command.reads_past == nullptr && command.send == nullptr;
 }
 
+std::optional<Dispatched> PrepareSimple(Client* client, LookAhead* ahead, std::string_view input,
+                                        const resp::ParserLimits& limits) {
+  if (client->copy_permit.is_asked()) return Dispatched::kTryLater;
+  if (LeadsAllHere(*client->core) || !IsOrdinary(*client)) return std::nullopt;
+  const CopyUse copy = AskForCopy(client, *ahead);
+  if (copy == CopyUse::kWaits) return Dispatched::kTryLater;
+  return copy == CopyUse::kNow ? std::nullopt : TakeBundle(client, ahead, input, limits);
+}
+
 Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
   constexpr size_t kMostRunReplyBytes = size_t{16} << 10;
   constexpr int64_t kLongestNs = 500'000;
   Core* const core = client->core;
   if (!IsOrdinary(*client)) return {};
+  core->tracking().BeforeRequest(client);
+  if (client->copy_permit.is_answered()) {
+    const Taken read = ReadSimpleFromCopy(client, ahead, most);
+    if (read.requests > 0) return read;
+  }
   SimpleRun run(client, ahead);
   if (!run.TakeTurn(ahead->front())) return {};
-  core->tracking().BeforeRequest(client);
   client->map_epoch = core->engine().map().epoch();
   const size_t most_reply_bytes = client->replies.bytes() + kMostRunReplyBytes;
   const int64_t until_ns = core->command_ns() + kLongestNs;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -34,6 +35,14 @@ struct Taken {
   uint32_t requests = 0;
   size_t bytes = 0;  // of the input
 };
+// Decides how the simple requests at the front of `ahead` go on, with which `input` begins.
+//
+//     nullopt      they are for DispatchSimple
+//     kTryLater    they wait for a copy (copy_reads.h), or for earlier requests
+//     kDone        `ahead` is empty, and the input is to be read anew when the client isn't held;
+//                  from Client::answered_bytes on, if it has got a bundle (bundles.h)
+std::optional<Dispatched> PrepareSimple(Client* client, LookAhead* ahead, std::string_view input,
+                                        const resp::ParserLimits& limits);
 // Takes simple requests from the front of `ahead`, up to `most`, with the same effects as Dispatch
 // for each. What concerns the client and its core is asked once for all. If it takes none, the
 // first one is for Dispatch. It returns early enough for the caller's limits on time and replies.

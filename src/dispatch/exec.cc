@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "access/acl_check.h"
 #include "base/check.h"
 #include "base/numbers.h"
+#include "dispatch/copy_reads.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gated_reply.h"
@@ -51,17 +51,11 @@ struct TransactionRequest {
   }
 };
 
-// Without a line in ACL LOG, which it gets when it is refused.
-bool MayRun(const Client& client, const QueuedCommand& queued) {
-  return client.unrestricted || client.user == nullptr ||
-         CheckAcl(*client.user, queued.request()).allowed();
-}
-
 // A subscription in the transaction is a session command, and has to keep its place among the
 // messages.
 bool MayPublishOnPartition(const Client& client, const std::vector<QueuedCommand>& all) {
   const auto needs_session = [&client](const QueuedCommand& queued) {
-    return Publishes(queued) ? !MayRun(client, queued) : queued.command->has(kPubsub);
+    return Publishes(queued) ? !IsAllowed(client, queued.request()) : queued.command->has(kPubsub);
   };
   return std::ranges::any_of(all, Publishes) && std::ranges::none_of(all, needs_session);
 }
@@ -98,7 +92,7 @@ void SetDatabases(const Client& client, std::vector<QueuedCommand>* queued) {
   for (QueuedCommand& command : *queued) {
     command.db = db;
     const uint32_t after = client.DatabaseAfter(command);
-    if (after != db && MayRun(client, command)) db = after;
+    if (after != db && IsAllowed(client, command.request())) db = after;
   }
 }
 
@@ -256,7 +250,8 @@ void AddQueuedFieldNames(Client* client, TransactionRequest* transaction) {
   std::unique_ptr<FieldSets> before;
   if (client->field_sets != nullptr) before = std::make_unique<FieldSets>(*client->field_sets);
   for (QueuedCommand& queued : all) {
-    if (!is_import(queued) || !queued.refusal.empty() || !MayRun(*client, queued)) continue;
+    if (!is_import(queued) || !queued.refusal.empty() || !IsAllowed(*client, queued.request()))
+      continue;
     if (!NeedsFieldNames(*queued.command)) {
       RunAhead(client, queued);
       continue;
@@ -291,7 +286,8 @@ std::string_view WhyNotNamed(const std::vector<QueuedCommand>& all) {
 // when a guard is refused, or any command behind ONCE: the rest must not run without it.
 bool JudgeQueued(Client* client, TransactionRequest* transaction) {
   for (QueuedCommand& queued : transaction->queued) {
-    if (queued.command->has(kRunsAhead) && MayRun(*client, queued)) RunAhead(client, queued);
+    if (queued.command->has(kRunsAhead) && IsAllowed(*client, queued.request()))
+      RunAhead(client, queued);
     if (client->unrestricted || queued.command->route == Route::kSession) continue;
     queued.refusal = client->core->access().WhyRefusedAtExec(client, queued.request());
     if (queued.refusal.empty() || !queued.command->has(kGuard)) continue;
@@ -526,6 +522,16 @@ bool RunExecAtOnce(Client* client, Way way, uint32_t id,
   return true;
 }
 
+// False: the way has failed, and nothing was done.
+bool ReadExecFromCopy(Client* client, uint32_t id, const TransactionRequest& transaction) {
+  std::vector<std::string> replies;
+  if (!ReadCopy(client, id, transaction.DataRequests(), &replies)) return false;
+  resp::Writer writer(client->replies.Begin(nullptr), client->protocol);
+  WriteReplies(transaction, replies, &writer);
+  FinishReply(client);
+  return true;
+}
+
 // Ends a transaction whose keys may have changed unnoticed, since a WATCH has failed.
 void AbortUnwatched(Client* client, TransactionRequest* transaction) {
   client->watch_failed = false;
@@ -558,7 +564,8 @@ void RunTransaction(Client* client) {
   transaction->publishes_on_partition = PublishesOnPartition(*client, transaction->queued);
   for (size_t i = 0; i < transaction->queued.size(); ++i) {
     const QueuedCommand& queued = transaction->queued[i];
-    if (Publishes(queued) && MayRun(*client, queued)) transaction->messages.push_back(i);
+    if (Publishes(queued) && IsAllowed(*client, queued.request()))
+      transaction->messages.push_back(i);
   }
   for (const WatchedKey& watch : transaction->watched) where.Add(watch.partition);
   Once name;
@@ -580,17 +587,19 @@ void RunTransaction(Client* client) {
       [[fallthrough]];
     case Way::kLockedCore:
       if (RunExecAtOnce(client, way, id, transaction, once)) return;
-      [[fallthrough]];
+      break;
+    case Way::kFollowerRead:
+      if (ReadExecFromCopy(client, id, *transaction)) return;
+      break;
     case Way::kRouted:
-      return StartExec(client,
-                       DescribeExec(*client, transaction, id, PeerRequestType::kTransaction, once));
+      break;
     case Way::kOwnSteps:
     case Way::kTogether:
     case Way::kCopies:
     case Way::kEachPartition:
-    case Way::kFollowerRead:
       CHECK_MSG(false, "a way of single commands");
   }
+  StartExec(client, DescribeExec(*client, transaction, id, PeerRequestType::kTransaction, once));
 }
 
 }  // namespace holdfast::engine

@@ -329,7 +329,7 @@ bool ReadFromCopies(Client* client, const Command& command, Args args) {
   caller.no_evict = client->no_evict;
   for (const auto [copy, part] : std::views::zip(copies, std::views::values(parts))) {
     const Request request{&command, part.args, client->db};
-    if (!copy->reads().ReadPart(request, caller, &part.reply)) return false;
+    if (!copy->ReadPartOfCopy(request, caller, &part.reply)) return false;
   }
   const std::string reply =
       MergeKeyReplies(command, std::move(parts), args.size() - 1, client->protocol);

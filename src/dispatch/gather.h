@@ -50,6 +50,12 @@ void FinishReply(Client* client, Partition* partition, const ExecResult& result)
 void NoteReserved(Client* client, uint64_t slot);
 // Reserves the place of a reply that comes later, minding CLIENT REPLY.
 uint64_t ReserveReply(Client* client);
+// Whether the user's rules let the request run. A refusal isn't logged.
+bool IsAllowed(const Client& client, const Request& request);
+// Counts a request that runs, or is queued.
+void NoteTaken(Client* client, const Command& command, Args args);
+// Puts the next request off until the connection's earlier ones have run, or are settled.
+Dispatched AwaitEarlierRequests(Client* client);
 // Takes a request whose command is known: all of Dispatch but finding that.
 Dispatched DispatchTo(Client* client, const Command& command, Args args);
 // The same for ONCE, with the command that stands behind it.

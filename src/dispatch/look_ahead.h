@@ -12,6 +12,7 @@
 
 #include "data/table.h"
 #include "request/command.h"
+#include "request/slot_map.h"
 #include "resp/request_parser.h"
 
 namespace holdfast::engine {
@@ -44,6 +45,8 @@ class LookAhead {
   bool empty() const { return next_ == end_; }
   // Valid until the next Read. REQUIRES: !empty().
   const Parsed& front() const { return requests_[next_]; }
+  // All of them, front() too.
+  std::span<const Parsed> rest() const { return std::span(requests_).subspan(next_, end_ - next_); }
   void Pop() { ++next_; }
   void Clear() { next_ = end_; }
 
@@ -69,5 +72,11 @@ class LookAhead {
     std::array<std::string_view, kMostArguments> arguments_;
   };
 };
+
+// REQUIRES: the request is simple.
+inline uint32_t PartitionOf(const SlotMap& map, const LookAhead::Parsed& request) {
+  // The table of slots is seldom in the cache.
+  return map.is_divided() ? map.OfSlot(request.key.slot).id : map.first().id;
+}
 
 }  // namespace holdfast::engine

@@ -227,9 +227,7 @@ void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult&
 // ---- Together
 
 bool SimpleRun::TakeTurn(const LookAhead::Parsed& parsed) {
-  const SlotMap& map = client_->core->engine().map();
-  // The table of slots is seldom in the cache.
-  const uint32_t id = map.is_divided() ? map.OfSlot(parsed.key.slot).id : map.first().id;
+  const uint32_t id = PartitionOf(client_->core->engine().map(), parsed);
   const Command& command = *parsed.simple;
   if (&command == command_ && id == id_) return true;
   // Behind a write in its partition, a command has its turn, and adds nothing.

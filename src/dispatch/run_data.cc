@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/numbers.h"
+#include "dispatch/copy_reads.h"
 #include "dispatch/gated_reply.h"
 #include "dispatch/gather.h"
 #include "dispatch/run_at_once.h"
@@ -16,25 +17,6 @@
 
 namespace holdfast::engine {
 namespace {
-
-void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t number) {
-  Core* core = client->core;
-  if (Tracking::Remembers(*client)) core->tracking().Remember(client, command, args);
-  BlockedRequest request;
-  request.address = {core->number(), client->id, ReserveReply(client)};
-  client->follower_slots.push_back(request.address.slot);
-  request.command = &command;
-  request.args = OwnedArgs(args);
-  request.db = client->db;
-  request.caller.protocol = client->protocol;
-  request.caller.no_touch = client->no_touch;
-  if (client->no_evict) request.caller.no_evict = CallerOf(*client).no_evict;
-  if (client->library != LibraryKind::kOther) request.caller.library = CallerOf(*client).library;
-  const bool confirm = core->config().reads != Reads::kLocal;
-  core->AtPartition(number, [number, confirm, request = std::move(request)](Core& there) mutable {
-    there.FindPartition(number)->reads().ReadAsFollower(std::move(request), confirm);
-  });
-}
 
 // A node that is alone needs no ids for `$`: no other takes over from it.
 bool NeedsStreamEnds(const Client& client, const Command& command, Args args) {
@@ -107,8 +89,7 @@ struct Target {
     case Way::kLockedCore:
       return RunAtOnce(client, way, target.partition, {&command, args, client->db});
     case Way::kFollowerRead:
-      ReadAsFollower(client, command, args, target.partition);
-      return true;
+      return ReadCopy(client, target.partition, {&command, args, client->db});
     case Way::kRouted:
       RouteCommand(client, command, args, target.partition, target.facts.needs_stream_ends);
       return true;

@@ -137,10 +137,10 @@ Turn TurnOnKeys(const Client& client, const OnKeys& request) {
   if (request.blocks && engine.in_cluster()) return Turn::kWaits;
   if (LeadsAllAlike(client, request)) return have_run ? Turn::kCovers : Turn::kWaits;
   const bool may_queue = request.may_join_series && IsPipelined(client) && !open.has_run_here;
-  return may_queue && client.follower_slots.empty() ? Turn::kQueues : Turn::kWaits;
+  return may_queue ? Turn::kQueues : Turn::kWaits;
 }
 
-bool NoteOnKeys(Client* client, const OnKeys& request) {
+void NoteOnKeys(Client* client, const OnKeys& request) {
   OpenRequests& open = client->open;
   const Engine& engine = client->core->engine();
   const uint32_t id = request.partition();
@@ -150,10 +150,9 @@ bool NoteOnKeys(Client* client, const OnKeys& request) {
   open.runs_alone = request.blocks && engine.in_cluster();
   open.last = id;
   // Only the result tells the partitions of a local transaction (NoteLocalTxn).
-  if (id == OpenRequests::kSeveral || client->turn == Turn::kCovers) return true;
-  if (!request.may_write && !engine.in_cluster()) return true;
+  if (id == OpenRequests::kSeveral || client->turn == Turn::kCovers) return;
+  if (!request.may_write && !engine.in_cluster()) return;
   open.partitions.Add(id);
-  return true;
 }
 
 // Also forgets the earlier requests if they are.
@@ -187,8 +186,13 @@ Turn TurnOf(Client* client, const Command& command, Args args, const Destination
 }
 
 void NoteTurn(Client* client, const Command& command, Args args, const Destination& where) {
-  if (KeepsToItself(*client, command) || command.publishes()) return;
-  const auto note = [client](const OnKeys& keys) { return NoteOnKeys(client, keys); };
+  if (KeepsToItself(*client, command)) return;
+  if (!client->reads_copy) client->copy_permit.Revoke();
+  if (command.publishes()) return;
+  const auto note = [client](const OnKeys& keys) {
+    NoteOnKeys(client, keys);
+    return true;
+  };
   if (!WithKeys(*client, command, args, where, note).has_value()) client->open.runs_alone = true;
 }
 
@@ -198,7 +202,10 @@ bool TakeSimpleTurn(Client* client, const Command& command, uint32_t partition) 
   const Destination where = Destination::Of(partition);
   const OnKeys request = OfCommand(*client, command, where);
   if (!is_settled && TurnOnKeys(*client, request) != Turn::kNow) return false;
-  return !IsBehindDoubt(*client, request) && NoteOnKeys(client, request);
+  if (IsBehindDoubt(*client, request)) return false;
+  client->copy_permit.Revoke();
+  NoteOnKeys(client, request);
+  return true;
 }
 
 }  // namespace holdfast::engine

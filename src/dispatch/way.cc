@@ -27,10 +27,11 @@ Way WayOnSeveral(const RequestFacts& request, const NodeFacts& node, bool may_re
 }
 
 bool MayReadAsFollower(const RequestFacts& request, const NodeFacts& node) {
-  if (!request.is_readonly && !node.reads_locally) return false;
-  if (!node.has_copy || node.is_meta || request.command == nullptr) return false;
-  // It must not overtake earlier requests of its connection, unless those are such reads too.
-  if (request.open_replies != request.follower_reads) return false;
+  if (!node.has_copy || node.is_meta) return false;
+  if (request.has_permit && !request.is_pinned) return true;
+  if (!node.reads_locally && !request.has_permit) return false;
+  // It must not overtake earlier requests of its connection.
+  if (request.command == nullptr || request.open_replies > 0) return false;
   return IsKeyRead(*request.command) && !request.command->has(kInternal);
 }
 

@@ -26,7 +26,7 @@ enum class Way : uint8_t {
   kTogether,      // * as one of the next two, sharing their work with the rest of its pipeline
   kHere,          // * at once, on this core
   kLockedCore,    // * at once, under the core lock of another core of this node
-  kFollowerRead,  // a read of this node's copy, which it doesn't lead
+  kFollowerRead,  // * a read of this node's copy, which it doesn't lead
   kRouted,        // as an Operation, which keeps the order of requests while leaders change
 };
 
@@ -45,11 +45,10 @@ struct RequestFacts {
   bool needs_own_thread = false;   // only the thread of the partition's core may run it
 
   // ---- Its connection.
-  bool is_readonly = false;  // the client has sent READONLY
+  bool has_permit = false;  // this node's copy is current for the request (copy_reads.h)
   Turn turn = Turn::kNow;
   size_t open_replies = 0;      // the number of earlier requests whose replies are to come
   size_t pending_requests = 0;  // of those, the ones that may not have run yet
-  size_t follower_reads = 0;    // and the ones that this node answers as a follower
 
   bool has_several_partitions() const { return any_key || key_partitions > 1; }
 };

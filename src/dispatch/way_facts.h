@@ -29,11 +29,11 @@ inline RequestFacts RequestFactsOf(const Client& client, const Destination& wher
   return {.key_partitions = where.of_keys.size(),
           .any_key = where.any_key,
           .has_once = client.once != nullptr,
-          .is_readonly = client.readonly,
+          .has_permit = client.reads_copy && where.of_keys.size() == 1 &&
+                        client.copy_permit.Has(where.of_keys.front()),
           .turn = client.turn,
           .open_replies = client.replies.open_slots(),
-          .pending_requests = client.replies.pending_requests(),
-          .follower_reads = client.follower_slots.size()};
+          .pending_requests = client.replies.pending_requests()};
 }
 
 // Fills in the last group of NodeFacts.

@@ -1,7 +1,5 @@
 #include "engine/core.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -87,11 +85,11 @@ Status Core::AddPartition(std::unique_ptr<Partition> partition, const raft::Grou
 }
 
 void Core::PrepareRun() {
-  thread_id_ = ::gettid();
+  thread_clock_ = ThreadClock::OfThisThread();
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
     outboxes_.push_back(std::make_unique<net::Outbox>(&engine_->core(i).mailbox_));
   }
-  if (config_.io_uring && number_ < engine_->client_cores()) send_ring_ = net::SendRing::Create();
+  if (config_.io_uring) send_ring_ = net::SendRing::Create();
   loop_.OnTurnEnd([this] { return TurnEnd(); });
   ArmTick(clock().MonotonicMs());
 }
@@ -145,7 +143,8 @@ bool Core::MayWaitForDisk() {
   }
   if (config_.log_writer != LogWriter::kAuto) return config_.log_writer == LogWriter::kCore;
   // Cores without partitions bring their clients' work here: under load this thread is the limit.
-  const bool serves_others = engine_->client_cores() > engine_->map().partitions().size();
+  const bool serves_others = engine_->counters().cores_with_clients.load(
+                                 std::memory_order_relaxed) > engine_->map().partitions().size();
   return loop_.now_ns() >= expects_reads_until_ns_ && !(serves_others && ManyWait(*this));
 }
 
@@ -357,6 +356,7 @@ void Core::OnUnreachable(raft::NodeId node) { replicas_->NoteGone(node); }
 void Core::AddClient(Client* client) {
   const bool fresh = clients_.emplace(client->id, client).second;
   CHECK(fresh);
+  if (clients_.size() == 1) ++engine_->counters().cores_with_clients;
 }
 
 void Core::AddInternalClient(Client* client) { internal_clients_.emplace(client->id, client); }
@@ -370,7 +370,8 @@ void Core::RemoveClient(Client* client) {
   LeavePause(client);
   tracking_.Disable(client);
   client->history.reset();
-  clients_.erase(client->id);
+  const bool was_connected = clients_.erase(client->id) > 0;
+  if (was_connected && clients_.empty()) --engine_->counters().cores_with_clients;
   internal_clients_.erase(client->id);
 }
 
@@ -419,10 +420,8 @@ void Core::ResumeAll(std::vector<uint64_t>* ids) {
   }
 }
 
-void Core::ResumeLater(Client* client) {
-  to_resume_.push_back(client->id);
-  loop_.RequestTurn();
-}
+// TurnEnd asks for another turn if it leaves any.
+void Core::ResumeLater(Client* client) { to_resume_.push_back(client->id); }
 
 // ---- The rest
 

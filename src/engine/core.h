@@ -23,6 +23,7 @@
 #include <string>
 #include <vector>
 
+#include "base/processors.h"
 #include "engine/client/access_control.h"
 #include "engine/client/client.h"
 #include "engine/core_lock.h"
@@ -71,8 +72,8 @@ class Core final : private CoreLoop,
   void Run();
   // On the same thread, before any core runs: a first turn may already lock another core.
   void PrepareRun();
-  // Of that thread, for the kernel.
-  int thread_id() const { return thread_id_; }
+  // Of that thread. Any thread.
+  const ThreadClock& thread_clock() const { return thread_clock_; }
   // Whether clients may be served. If the node is alone, all partitions lead and have every entry
   // in memory; in a cluster, the loop runs. Any thread.
   bool ready() const { return ready_.load(std::memory_order_acquire); }
@@ -122,6 +123,10 @@ class Core final : private CoreLoop,
       Post(there.number(), [&there, task = std::move(task)]() mutable { task(there); });
     }
   }
+  // Whether tasks of other threads wait for this one.
+  bool has_mail() const { return mailbox_.pending() > 0; }
+  // Hands what was posted for that core over now, and not at the end of the turn.
+  void SendNow(uint32_t target) { outboxes_[target]->Flush(); }
   // From threads that are no core.
   void PostFromAnyThread(net::Task task) { mailbox_.PostFromAnyThread(std::move(task)); }
 
@@ -305,7 +310,7 @@ class Core final : private CoreLoop,
   Pause pause_;
   std::map<uint64_t, uint64_t> paused_clients_;  // ids by Client::pause_ticket
   uint64_t last_pause_ticket_ = 0;
-  int thread_id_ = 0;
+  ThreadClock thread_clock_;
   net::Timer tick_;
   int64_t tick_at_ms_ = 0;
   std::optional<engine::CoreLock> core_lock_;  // the lock that this core holds on others

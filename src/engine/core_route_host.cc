@@ -20,7 +20,7 @@ class CoreRouteHost final : public RouteHost {
   uint64_t author_node() const override { return engine_.author_node(); }
   bool in_cluster() const override { return engine_.in_cluster(); }
   uint32_t cores() const override { return engine_.cores(); }
-  const WideScripts& wide_scripts() const override { return engine_.wide_scripts(); }
+  WideScripts& wide_scripts() override { return engine_.wide_scripts(); }
   bool has_caching_clients() const override { return engine_.counters().tracking_clients > 0; }
   std::atomic<size_t>& held_bytes(uint32_t core) override { return engine_.held_bytes(core); }
   uint64_t NextClientId() override { return engine_.NextClientId(); }

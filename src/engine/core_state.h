@@ -215,7 +215,7 @@ class CoreState : public PartitionHost {
   void PublishKeyEvent(const KeyEvent& event) final;
   void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final) final;
   void GatesLost(Partition* partition) final;
-  void Requeue(Partition* partition, BlockedRequest request) final;
+  void Requeue(BlockedRequest request) final;
   void StandingChanged(Partition* partition) final;
   uint64_t process_name() const final;
   void TellOrigins(LogNews news) final;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/rng.h"
-#include "engine/client/client_request.h"
 #include "engine/core.h"
 #include "engine/core_state.h"
 #include "engine/engine.h"
@@ -84,13 +83,12 @@ void CoreState::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool
   AtOwner([joint, is_final](Core& core) { core.pubsub().JoinKeyEvents(joint, is_final); });
 }
 
-void CoreState::Requeue(Partition* partition, BlockedRequest request) {
+void CoreState::Requeue(BlockedRequest request) {
   const uint32_t home = request.address.core;
-  auto give = [id = partition->id(), request = std::move(request)](Core& core) mutable {
+  auto give = [request = std::move(request)](Core& core) mutable {
     if (core.forwarding().Requeue(&request)) return;
     Client* const client = core.FindClient(request.address.client);
     if (client == nullptr) return;
-    if (request.command != nullptr) return ForwardFollowerRead(client, id, std::move(request));
     // It is undone, and has no operation.
     client->ReplyArrived(request.address.slot, PeerReply::Error(kTryAgain).TakeBytes());
   };

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <absl/functional/any_invocable.h>
+#include <absl/functional/function_ref.h>
 
 #include <algorithm>
 #include <atomic>
@@ -129,11 +130,8 @@ class Engine {
   bool IsCondemned(uint32_t partition) const { return damage_.IsCondemned(StorePath(partition)); }
   // The core on which a partition, or the meta group, lives.
   Core& CoreOf(uint32_t partition) { return core(map().Get(partition).core); }
-  // The first so many cores have clients. Most of a request's time goes into its connection, so
-  // that cores without partitions take a share, and lock those that have some
-  // (dispatch/run_at_once.h). With two cores the one that would help is busy with what the
-  // other's log and store have to do.
-  uint32_t client_cores() const { return client_cores_; }
+  // The option `partitions` as this start was given it; 0: it wasn't.
+  uint32_t configured_partitions() const { return static_cast<uint32_t>(config_.partitions); }
   // See Partition::databases_in_memory; all partitions have the same. Any thread.
   uint32_t DatabasesInMemory() const;
   // See PartitionStanding.
@@ -175,7 +173,8 @@ class Engine {
 
   // ---- From a core's loop thread.
 
-  // Runs `work` on every core; when all have, `done` gets the results, by core, on core `home`.
+  // Runs `work` on every core; when all have, `done` gets the results, by core, on core `home`. It
+  // meets each client once, since none moves meanwhile.
   template <typename T>
   void Gather(Core& home, std::function<T(Core&)> work,
               absl::AnyInvocable<void(std::vector<T>)> done);
@@ -184,6 +183,10 @@ class Engine {
   Task<std::vector<T>> Gather(Core& home, std::function<T(Core&)> work) {
     return Await<std::vector<T>>(home, [&](auto give) { Gather<T>(home, std::move(work), give); });
   }
+
+  // Calls `leave`, which takes a client from the caller's core, and has core `to` run the task that
+  // it returns. False, with nothing done, during a Gather.
+  bool MoveClient(uint32_t to, absl::FunctionRef<net::Task()> leave);
 
   // Writes everything committed so far to the stores of all cores, durably; then `done` runs on
   // `home`, whose thread this is.
@@ -212,6 +215,7 @@ class Engine {
   Status LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
                        raft::Restored restored, uint64_t* records);
   Status OpenLog();
+  void CountGathers(int more);
   void StopCores();
   void AbandonRuns();
   Status LoadPartitions(std::vector<std::unique_ptr<storage::Store>> stores,
@@ -232,7 +236,6 @@ class Engine {
   mutable WideScripts wide_scripts_;
   std::shared_ptr<const SlotMap> shared_map_;  // made before any core
   std::atomic<const SlotMap*> map_{nullptr};
-  uint32_t client_cores_ = 0;
   std::atomic<uint32_t> busy_partitions_{0};
   PublishedRevision published_revision_;
   std::unique_ptr<txn::CommitBoard> board_;  // outlives the cores
@@ -249,6 +252,8 @@ class Engine {
   std::atomic<uint64_t> next_client_id_{0};
   std::atomic<uint64_t> next_slow_id_{0};
   std::atomic<int64_t> clients_{0};
+  std::mutex moves_mutex_;
+  int gathers_ = 0;  // under way; guarded by moves_mutex_
   int64_t start_monotonic_ms_ = 0;
   const int64_t start_s_ = SystemClock()->WallMs() / 1000;
   std::mutex state_mutex_;
@@ -272,12 +277,15 @@ void Engine::Gather(Core& home, std::function<T(Core&)> work,
   state->missing = cores();
   state->done = std::move(done);
   const uint32_t home_number = home.number();
+  CountGathers(1);
   for (uint32_t i = 0; i < cores(); ++i) {
     home.Post(i, [this, i, home_number, state, work] {
       // The result travels back by value; `state` is touched on the home core only.
-      core(i).Post(home_number, [state, i, result = work(core(i))]() mutable {
+      core(i).Post(home_number, [this, state, i, result = work(core(i))]() mutable {
         state->results[i] = std::move(result);
-        if (--state->missing == 0) state->done(std::move(state->results));
+        if (--state->missing > 0) return;
+        CountGathers(-1);
+        state->done(std::move(state->results));
       });
     });
   }

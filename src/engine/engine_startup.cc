@@ -106,9 +106,6 @@ Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   RETURN_IF_ERROR(shape.status());
   const auto core_count = static_cast<uint32_t>(config_.CoreCount());
   SetMap(SlotMap::Of(shape.value().effective, core_count));
-  constexpr uint32_t kFew = 2;
-  const auto partitions = static_cast<uint32_t>(map().partitions().size());
-  client_cores_ = core_count > kFew ? core_count : std::min(core_count, partitions);
   held_bytes_ = std::make_unique<std::atomic<size_t>[]>(core_count);
   Config config = config_;
   config.partitions = identity_.partitions;  // for CONFIG GET

@@ -4,6 +4,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -11,6 +12,8 @@
 #include <string_view>
 
 #include "base/hash.h"
+#include "base/sha1.h"
+#include "request/peer_request.h"
 
 namespace holdfast::engine {
 
@@ -28,6 +31,21 @@ class WideScripts {
     if (!any_.load(std::memory_order_relaxed)) return false;
     const std::lock_guard lock(mutex_);
     return names_.contains(Hash64(name, 0));
+  }
+  // Of the scripts of a request, as it is sent to other nodes.
+  bool HasAnyOf(const PeerRequest& request) const {
+    const auto is_wide = [this](const PeerCommand& one) {
+      return RunsScript(*one.command) && Has(one.args.args()[1]);
+    };
+    return std::ranges::any_of(request.commands, is_wide);
+  }
+  void AddAllOf(const PeerRequest& request) {
+    for (const PeerCommand& one : request.commands) {
+      if (!RunsScript(*one.command)) continue;
+      Add(one.args.args()[1]);
+      // EVALSHA travels as EVAL.
+      if (one.command->script != ScriptSource::kFunction) Add(Sha1Hex(one.args.args()[1]));
+    }
   }
 
  private:

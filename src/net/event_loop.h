@@ -63,6 +63,8 @@ class EventLoop {
   // The errand runs after this turn, and a turn without I/O follows it. If that one asks again, a
   // turn with I/O comes first. Loop thread; REQUIRES: called inside OnTurnEnd's function.
   void RequestErrand() { errand_requested_ = true; }
+  // Whether Run has begun, and not ended. Any thread.
+  bool is_running() const { return thread_.load() != std::thread::id(); }
   // Turns the loop until the errand is over; returns at once when there is none. Any other thread.
   void StandIn();
 
@@ -74,9 +76,7 @@ class EventLoop {
   // Yields to the threads that wait for the lock. REQUIRES: in a turn, where what lives here may
   // change.
   void YieldToCoreLocks() {
-    if (!turn_lock_.wanted()) return;
-    turn_lock_.Unlock();
-    turn_lock_.Lock();
+    if (turn_lock_.wanted()) turn_lock_.Yield();
   }
   // Lets them in for as long as it lives, if there is a loop: while the kernel works, say.
   // REQUIRES: as YieldToCoreLocks.

@@ -93,9 +93,7 @@ Partition::Partition(Options options)
       handed_out_(options.applied_index),
       memory_index_(options.applied_index),
       apply_queue_(this, host_, options.board),
-      reads_(this, host_, options.first_round,
-             {.read = std::bind_front(&Partition::ReadNow, this),
-              .answer = std::bind_front(&Partition::AnswerNow, this)}),
+      reads_(this, host_, options.first_round),
       deferred_(this, std::bind_front(&Partition::Account, this)),
       sessions_(this, host_, &expirer_, options.founded),
       values_(this, host_, &expirer_, keyspace_->max_revision(), options.smallest_dropped,
@@ -214,6 +212,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (caller.attempt.is_set() || keyspace_->map().in_memory != 0) {
     AddFactsForNote(request, *keyspace_, context.saw_memory_, outcome);
   }
+  if (caller.on_copy && IsLeftToLeader(context, std::string_view(*out).substr(begin))) return;
   outcome->client = ClientToMark(request, caller);
   if (context.postponed_) {
     CHECK(!context.emitted() && out->size() == begin);
@@ -517,6 +516,7 @@ ExecResult Partition::ExecuteTransaction(std::span<const Request> requests, cons
   const bool is_unmodified = std::ranges::all_of(watched, [&](const WatchedKey& watch) {
     return txn == nullptr ? Unmodified(watch, &outcome) : txn->Unmodified(watch);
   });
+  if (caller.is_bundle) return RunBundle(all, requests, inside, replies, std::move(local_txn));
   ++(!is_unmodified   ? load_.transactions_aborted
      : txn == nullptr ? load_.transactions
                       : load_.transactions_spread);
@@ -620,28 +620,6 @@ void Partition::NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t 
   } else {
     object->accessed = LfuTouched(object->accessed, now_ns, config, &rng_);
   }
-}
-
-bool Partition::ReadNow(const Request& request, const Caller& caller, int64_t begin_ns,
-                        std::string* out) {
-  CHECK_MSG(!replica_->group().is_damaged(), "a copy that awaits repair answers a read");
-  if (IsLatched({&request, 1})) return false;
-  resp::Writer writer(out, caller.protocol);
-  ExecContext context(this, request, caller, &writer, begin_ns);
-  // The leader lets others run beside a long one. Where reads need no leader there may be none.
-  context.may_postpone_ = host_->config().reads != Reads::kLocal;
-  context.RunHandler();
-  CHECK(!context.blocked() && !context.emitted());
-  return !context.needs_leader() && !context.postponed_ && context.wanted().empty();
-}
-
-bool Partition::AnswerNow(BlockedRequest* request) {
-  const int64_t begin_ns = host_->clock().MonotonicNs();
-  std::string reply;
-  if (!ReadNow(request->request(), request->caller, begin_ns, &reply)) return false;
-  Account(request->request(), request->caller, host_->clock().MonotonicNs() - begin_ns, reply);
-  host_->Deliver(request->address, std::move(reply));
-  return true;
 }
 
 std::optional<data::StreamId> Partition::StreamEndHere(uint32_t db, std::string_view key) const {

@@ -218,6 +218,21 @@ class Partition : public replica::StateMachine {
   // Writes the time into the log, if this node leads: what happened before is in front of it.
   void MarkTime();
 
+  // Whether none of a bundle would run here, so that it needn't wait for its keys.
+  bool declines_bundles() const { return keyspace_->has_cold(); }
+
+  // ---- Reads while another node leads; partition_copy_reads.cc. They show the copy as it is; see
+  // ReadRounds::WhenCurrent. False, with nothing appended: only the leader can answer.
+  bool CopyServes() const;
+  // A command that reads keys, or a script that only does that. `shared` may be null.
+  [[nodiscard]] bool ReadCopy(const Request& request, const Caller& caller, std::string* out,
+                              SharedWork* shared = nullptr);
+  // The commands of a transaction, which all read keys.
+  [[nodiscard]] bool ReadCopy(std::span<const Request> requests, const Caller& caller,
+                              std::vector<std::string>* replies);
+  // One part of a read over several partitions, which isn't counted.
+  [[nodiscard]] bool ReadPartOfCopy(const Request& request, const Caller& caller, std::string* out);
+
   // ---- Gates.
   bool IsOpen(const Gate& gate) const {
     return gate.index <= told_index_ && gate.round <= reads_.confirmed_round();
@@ -303,6 +318,7 @@ class Partition : public replica::StateMachine {
     ServedRequests served;
     txn::WatchTable watches = {};
     bool is_leaders = false;
+    LoggedMessages::Recent messages = {};
   };
   // Takes the state out, and leaves the partition empty and sealed. REQUIRES: is_sealed_for_good()
   // or follows().
@@ -426,11 +442,6 @@ class Partition : public replica::StateMachine {
   std::string AskGuards(std::span<const Request> requests, const Caller& caller, Outcome* outcome);
   // Whether the key is as it was when WATCH returned `watch.revision`.
   bool Unmodified(const WatchedKey& watch, Outcome* outcome);
-  // Runs a request that has waited and delivers its reply; false when only a leader can do it.
-  // REQUIRES: it neither waits again nor changes anything.
-  bool AnswerNow(BlockedRequest* request);
-  // The same, but the reply is appended to `out`, and the command isn't counted.
-  bool ReadNow(const Request& request, const Caller& caller, int64_t begin_ns, std::string* out);
   // A request uses the object at this monotonic time; see partition/memory/key_use.h.
   void NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t now_ns);
   // A command is over: counts it here and on the core.
@@ -441,6 +452,23 @@ class Partition : public replica::StateMachine {
     sample_.Count(request, &rng_);
     host_->CommandDone(request, caller, ns, reply);
   }
+
+  // ---- partition_bundles.cc
+  // The second half of ExecuteTransaction for a bundle (Caller::is_bundle).
+  ExecResult RunBundle(std::span<Partition* const> all, std::span<const Request> requests,
+                       const Caller& caller, std::vector<std::string>* replies,
+                       std::shared_ptr<LocalTxn> local_txn);
+
+  // ---- partition_copy_reads.cc
+  // Runs a request that has waited and delivers its reply; false when only a leader can do it.
+  // REQUIRES: it neither waits again nor changes anything.
+  bool AnswerNow(BlockedRequest* request);
+  // The same, but the reply is appended to `out`, and the command isn't counted. `key`: that of
+  // SharedWork, or null.
+  bool ReadNow(const Request& request, const Caller& caller, int64_t begin_ns, std::string* out,
+               const data::HashedKey* key = nullptr);
+  // Whether the script with Caller::on_copy ends here, after it or one of its commands has run.
+  bool IsLeftToLeader(const ExecContext& context, std::string_view reply);
 
   // ---- partition_effects.cc
   // Applies the effect and adds it to the open batch. A fault in the middle of that ends the

@@ -143,8 +143,8 @@ class PartitionHost {
   // gates' queue if they can outlive that (Forwarding::OnStepDown), and else become errors.
   virtual void GatesLost(class Partition* partition) = 0;
   // The request has done nothing and can't be done here: the partition lost its leadership while it
-  // waited, or a follower can't answer it. One that has run and is undone has no command.
-  virtual void Requeue(class Partition* partition, BlockedRequest request) = 0;
+  // waited. One that has run and is undone has no command.
+  virtual void Requeue(BlockedRequest request) = 0;
   // The partition leads from now on, or follows another node.
   virtual void StandingChanged(class Partition* partition) = 0;
   // The name of this process in the notes of logs (request/named_attempt.h); 0: it has none.

@@ -278,6 +278,7 @@ std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspac
   all_touched_ = 0;
   waits_.ForgetServed();
   notes_.TellOfGap();
+  messages_.NoteGap();
   former_term_.GiveUp(LostWrite::kLogHasGap);
   for (CommitListener* listener : listeners_) listener->OnReplaced(*keyspace_);
   return keyspace;

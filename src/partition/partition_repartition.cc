@@ -94,7 +94,8 @@ void Partition::Decline(uint32_t repartition) {
 Partition::ParentState Partition::HandOff() {
   handover_.DropCopy();
   ParentState parent_state{std::exchange(keyspace_, NewKeyspace()), waits_.ForgetServed(),
-                           std::exchange(watches_, {}), leadership_.leads()};
+                           std::exchange(watches_, {}), leadership_.leads(),
+                           messages_.TakeRecent()};
   parent_state.keyspace->loaded_ends = histories_.recent().Ends();
   keyspace_->NoteSealed();
   values_.StoreReplaced(parent_state.keyspace->max_revision());
@@ -109,6 +110,7 @@ bool Partition::is_unstarted() const {
 void Partition::Inherit(ParentState parent_state, raft::Membership members) {
   replica_->Freeze();
   Replace(std::move(parent_state.keyspace), data::kInheritedIndex);
+  messages_.Inherit(std::move(parent_state.messages));
   waits_.InheritServed(std::move(parent_state.served));
   const raft::Group& group = replica_->group();
   has_leader_state_ = parent_state.is_leaders && group.term() <= data::kInheritedTerm;

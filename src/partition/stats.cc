@@ -106,6 +106,8 @@ void CoreStats::Merge(const CoreStats& other) {
   throttled += other.throttled;
   effects += other.effects;
   effects_at_save += other.effects_at_save;
+  bundled_requests += other.bundled_requests;
+  moved_clients += other.moved_clients;
   simple_requests += other.simple_requests;
   requests_without_log += other.requests_without_log;
   reads += other.reads;

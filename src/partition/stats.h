@@ -98,6 +98,8 @@ struct CoreStats {
   uint64_t values_loaded = 0;         // back from the store
   uint64_t effects = 0;               // modifications since the start
   uint64_t effects_at_save = 0;       // of these, how many the last SAVE or BGSAVE has covered
+  uint64_t bundled_requests = 0;      // see dispatch/bundles.h
+  uint64_t moved_clients = 0;         // that have come from another core
   uint64_t simple_requests = 0;       // see Way::kTogether
   uint64_t requests_without_log = 0;  // reads, and others that have added nothing to it
   uint64_t reads = 0;                 // read system calls

@@ -46,6 +46,7 @@ class Group::Core {
   bool changing() const;
   bool IsQuorumWith(NodeId other) const;
   bool transfer_waits() const { return transfer_waits_; }
+  bool was_handed_over() const { return was_handed_over_; }
   uint64_t membership_index() const { return configurations_.back().index; }
   uint64_t term_start_index() const { return term_start_index_; }
   std::optional<PeerStatus> StatusOf(NodeId id) const;
@@ -324,6 +325,7 @@ class Group::Core {
   static constexpr uint64_t kNotSent = UINT64_MAX;
   uint64_t timeout_now_ms_ = kNotSent;
   bool transfer_waits_ = false;
+  bool was_handed_over_ = false;
 
   // Reads. The caller names its rounds; between leader and followers go the numbers of last_round_.
   uint64_t last_asked_ = 0;

@@ -107,6 +107,7 @@ void Group::Core::PreCampaign() {
 }
 
 void Group::Core::Campaign(bool transfer) {
+  was_handed_over_ = transfer;
   CHECK(MayCampaign() && role_ != Role::kLeader);
   CHECK_MSG(transfer || !config_.lease_promises || promise_ms_ == 0,
             "votes against its own promise");

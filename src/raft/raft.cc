@@ -148,6 +148,7 @@ const Membership& Group::membership() const { return core_->membership(); }
 bool Group::changing() const { return core_->changing(); }
 bool Group::IsQuorumWith(NodeId other) const { return core_->IsQuorumWith(other); }
 bool Group::transfer_waits() const { return core_->transfer_waits(); }
+bool Group::was_handed_over() const { return core_->was_handed_over(); }
 uint64_t Group::membership_index() const { return core_->membership_index(); }
 uint64_t Group::term_start_index() const { return core_->term_start_index(); }
 std::optional<PeerStatus> Group::StatusOf(NodeId peer) const { return core_->StatusOf(peer); }

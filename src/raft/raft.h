@@ -113,6 +113,8 @@ class Group {
   bool IsQuorumWith(NodeId other) const;
   // Whether a transfer of the leadership waits for EndTransferWait.
   bool transfer_waits() const;
+  // Whether its last election was one that the former leader had asked for.
+  bool was_handed_over() const;
   // The entry that has made the membership; 0: the log doesn't have it.
   uint64_t membership_index() const;
   // The first entry of this leader's term. REQUIRES: it leads.

@@ -141,10 +141,15 @@ void Group::Core::TickForwarded(uint64_t elapsed_ms) {
 }
 
 // The follower's round becomes one of the leader's: it is confirmed by what happens from now on,
-// and this is after the follower has started it.
+// and this is after the follower has started it. The follower was still in this term then, and so
+// is this node now. If the two are a quorum, no other node can have led in between.
 void Group::Core::OnReadIndex(const Message& message) {
   if (role_ == Role::kLeader) {
-    if (FindPeer(message.from) != nullptr) StartRound(message.from, message.round, 0);
+    if (message.term == hard_state_.term && IsQuorumWith(message.from)) {
+      AnswerRead({.asker = message.from, .asked = message.round}, Refusal::kNone);
+    } else if (FindPeer(message.from) != nullptr) {
+      StartRound(message.from, message.round, 0);
+    }
     return;
   }
   Message& reply = Send(MessageKind::kReadIndexReply, message.from).message;

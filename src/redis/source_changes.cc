@@ -208,7 +208,7 @@ class Replay {
       }
       db_ = static_cast<uint32_t>(db);
     } else if (command.publishes()) {
-      engine::PubSub::PublishWhenCommitted(&ctx_, {command.is_sharded(), args[1], args[2]});
+      ctx_.PublishWhenCommitted({command.is_sharded(), args[1], args[2]});
     }
     return {};
   }

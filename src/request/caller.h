@@ -100,8 +100,12 @@ struct Caller {
   bool guards_asked = false;    // inside EXEC, which has asked all its guards (kGuard) already
   bool has_spare_room = false;  // inside EXEC, which was admitted with RoomClaim::kSpare
   bool unconfirmed = false;     // reads need no round, as with `reads: local` or on one node
-  uint64_t waits_index = 0;     // WAIT that is run again: the entry whose copies it waited for
-  int64_t waited_ms = 0;        // how long a blocking command has waited elsewhere already
+  // The transaction stands for separate requests, of which only the first ones may run
+  // (dispatch/bundles.h).
+  bool is_bundle = false;
+  bool on_copy = false;      // a follower tries a script, and leaves it to the leader if in doubt
+  uint64_t waits_index = 0;  // WAIT that is run again: the entry whose copies it waited for
+  int64_t waited_ms = 0;     // how long a blocking command has waited elsewhere already
   // A function waits until this node has the libraries as of this revision of the meta partition,
   // which the client's own node had. 0: this is the client's node.
   uint64_t functions_revision = 0;

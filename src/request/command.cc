@@ -205,4 +205,10 @@ bool IsKeyRead(const Command& command) {
          command.runs_on_keys();
 }
 
+bool IsPlainRead(const Command& command) {
+  return IsKeyRead(command) && !command.has(kInternal) && !command.has(kDescribesKey) &&
+         !command.has(kAlwaysTouches) && !command.has(kGuard) && !command.has(kAudited) &&
+         !command.names_prefix() && command.send == nullptr && command.reads_past == nullptr;
+}
+
 }  // namespace holdfast::engine

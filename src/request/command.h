@@ -412,6 +412,8 @@ inline bool IsForDatabases(const Command& command, uint32_t db, uint32_t databas
 bool ReadsIndex(const Command& command, Args args);
 // Whether the command is a read of keys that a follower may answer.
 bool IsKeyRead(const Command& command);
+// Whether it is one that no client could tell from the leader's when a current copy answers it.
+bool IsPlainRead(const Command& command);
 inline bool RunsScript(const Command& command) {
   return (command.acl & kAclScripting) != 0 && command.route == Route::kKeys;
 }

@@ -26,6 +26,7 @@ constexpr char kWithOrigin = 4;
 constexpr char kNoEvict = 5;
 constexpr char kFromValkey = 6;
 constexpr char kFromGlide = 7;
+constexpr char kBundle = 8;
 // Flags of a request.
 constexpr uint8_t kNoTouch = 1;
 constexpr uint8_t kResp3 = 2;
@@ -47,6 +48,10 @@ constexpr uint8_t kReadNothing = 4;
 constexpr uint8_t kAsksAck = 8;
 constexpr uint8_t kIdle = 16;
 constexpr uint8_t kHasReads = 32;
+constexpr uint8_t kWide = 64;
+
+// Of the elements that a count announces, before they are there.
+constexpr size_t kMostReserved = 1024;
 
 Status Bad(std::string_view what) {
   return Status::Corruption("forwarded " + std::string(what) + ": malformed");
@@ -60,10 +65,11 @@ Status ReadVersion(ByteReader* reader, std::string_view what) {
                              std::to_string(version));
 }
 
-constexpr size_t kMostSenderBytes = 3 + sizeof(uint64_t) + 3 * kMostVarintBytes;
+constexpr size_t kMostSenderBytes = 4 + sizeof(uint64_t) + 3 * kMostVarintBytes;
 
 // Returns the end. REQUIRES: there is room for kMostSenderBytes.
 char* PutVersionAndSender(char* at, const PeerRequest& request) {
+  if (request.is_bundle) *at++ = kBundle;
   if (request.no_evict) *at++ = kNoEvict;
   if (request.library != LibraryKind::kOther)
     *at++ = request.library == LibraryKind::kGlide ? kFromGlide : kFromValkey;
@@ -133,6 +139,7 @@ LibraryKind TakeLibrary(ByteReader* reader) {
 Status ReadVersionAndSender(ByteReader* reader, PeerRequest* request) {
   request->losses = 0;
   request->origin = 0;
+  request->is_bundle = TakeMarker(reader, kBundle);
   request->no_evict = TakeMarker(reader, kNoEvict);
   request->library = TakeLibrary(reader);
   const bool has_origin = reader->rest().starts_with(kWithOrigin);
@@ -224,7 +231,7 @@ bool ReadCommands(ByteReader* reader, std::vector<PeerCommand>* commands) {
   size_t count;
   if (!ReadCount(reader, 3, &count)) return false;
   commands->clear();
-  commands->reserve(1);  // quicker than growing
+  commands->reserve(std::min(count, kMostReserved));
   absl::InlinedVector<std::string_view, 8> args;
   for (size_t i = 0; i < count; ++i) {
     PeerCommand command;
@@ -278,7 +285,14 @@ std::shared_ptr<ScriptReads> ReadScriptReads(ByteReader* reader) {
   return reads->is_complete ? reads : nullptr;
 }
 
+bool IsWholeBundle(const PeerRequest& request) {
+  const auto has_key = [](const PeerCommand& one) { return one.args.args().size() >= 2; };
+  return RunsCommands(request) && !request.IsCommand() && request.watched.empty() &&
+         !request.once.has_value() && std::ranges::all_of(request.commands, has_key);
+}
+
 bool HasItsParts(const PeerRequest& request) {
+  if (request.is_bundle && !IsWholeBundle(request)) return false;
   if (request.in_doubt && (!request.IsCommand() || !IsMark(request.author))) return false;
   if (request.once.has_value() ? !RunsCommands(request) : request.once_limit.has_value())
     return false;
@@ -353,6 +367,7 @@ Caller PeerRequest::MakeCaller() const {
   caller.protocol = protocol;
   caller.no_touch = no_touch;
   caller.asks_reads = asks_reads;
+  caller.is_bundle = is_bundle;
   caller.no_evict = no_evict;
   caller.library = library;
   caller.unconfirmed = is_confirmed;
@@ -536,7 +551,7 @@ Status DecodeSeries(std::string_view bytes, std::vector<PeerRequest>* requests) 
     PeerRequest& request = requests->emplace_back();
     RETURN_IF_ERROR(DecodePeerRequest(one, &request));
     const bool is_apart = request.origin == 0 && request.partition != requests->front().partition;
-    if (!RunsCommands(request) || is_apart) return Bad("series");
+    if (!RunsCommands(request) || request.is_bundle || is_apart) return Bad("series");
   } while (!reader.empty());
   return Status::Ok();
 }
@@ -553,7 +568,8 @@ Status DecodeSeries(std::string_view bytes, std::vector<PeerRequest>* requests) 
   *at++ = static_cast<char>(reply.outcome);
   *at++ = static_cast<char>((reply.executed ? kExecuted : 0) | (reply.refused ? kRefused : 0) |
                             (reply.read_nothing ? kReadNothing : 0) | (has_reads ? kHasReads : 0) |
-                            (reply.asks_ack ? kAsksAck : 0) | (reply.is_idle ? kIdle : 0));
+                            (reply.asks_ack ? kAsksAck : 0) | (reply.is_idle ? kIdle : 0) |
+                            (reply.is_wide ? kWide : 0));
   AppendUpTo(&out, head, PutVarint(at, reply.error.size()));
   if (!reply.error.empty()) out.append(reply.error);
   AppendVarint(&out, reply.replies.size());
@@ -575,7 +591,8 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   size_t count;
   if (!reader.ReadVarint(&reply->id) || !reader.ReadByte(&outcome) || outcome < 1 || outcome > 4 ||
       !reader.ReadByte(&flags) ||
-      (flags & ~(kExecuted | kRefused | kReadNothing | kAsksAck | kIdle | kHasReads)) != 0 ||
+      (flags & ~(kExecuted | kRefused | kReadNothing | kAsksAck | kIdle | kHasReads | kWide)) !=
+          0 ||
       !reader.ReadLengthPrefixed(&view) || !ReadCount(&reader, 1, &count)) {
     return Bad("reply");
   }
@@ -585,9 +602,10 @@ Status DecodePeerReply(std::string_view bytes, PeerReply* reply) {
   reply->read_nothing = (flags & kReadNothing) != 0;
   reply->asks_ack = (flags & kAsksAck) != 0;
   reply->is_idle = (flags & kIdle) != 0;
+  reply->is_wide = (flags & kWide) != 0;
   Assign(&reply->error, view);
   reply->replies.clear();
-  if (count > 0) reply->replies.reserve(1);  // quicker than growing
+  reply->replies.reserve(std::min(count, kMostReserved));
   for (size_t i = 0; i < count; ++i) {
     if (!reader.ReadLengthPrefixed(&view)) return Bad("reply");
     reply->replies.emplace_back(view);

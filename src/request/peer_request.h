@@ -2,7 +2,8 @@
 // Between nodes they are the items kRequest, kReply, kCancel and kNotice of a link
 // (transport/frame.h):
 //
-//   request: [u8 5: NO-EVICT], [u8 6: LibraryKind::kValkey, or 7: LibraryKind::kGlide],
+//   request: [u8 8: a bundle, which 0.5.0 doesn't know],
+//            [u8 5: NO-EVICT], [u8 6: LibraryKind::kValkey, or 7: LibraryKind::kGlide],
 //            u8 version (1; or 3, and varint the sender's losses, not 0; or 4, and varint those
 //            losses, u64 the origin, not 0, varint unanswered * 2 + asks_notes, and with unanswered
 //            attempts varint to_earlier, not 0),
@@ -25,7 +26,7 @@
 //            connection, each of which gets a reply (engine/route/delegations.h)
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
 //            4: the script has read nothing, when that was asked, 8: to be acknowledged, 16: idle,
-//            32: undeclared keys follow, which 0.5.0 doesn't know), error,
+//            32: undeclared keys follow, 64: wide; 0.5.0 knows neither), error,
 //            varint count, replies, varint count, varint revisions, [varint count, keys in order]
 //   cancel:  u8 version (1), varint id, varint partition, u8 mode
 //   notice:  u8 version (1), u8 type, varint id, varint losses; or instead of these two the
@@ -97,6 +98,7 @@ struct PeerRequest {
   std::shared_ptr<const Sender> sender;  // not sent: set by the receiver; null: this node
   PeerRequestType type = PeerRequestType::kCommand;
   bool no_touch = false;
+  bool is_bundle = false;   // see Caller
   bool asks_reads = false;  // the reply tells what its scripts have read
   // kCommand: a leader that vanished had the request, and may have served it. `author` is its mark
   // then (MarkOf).
@@ -194,12 +196,13 @@ struct PeerReply {
   // The sender of the request answers with a notice kReceived.
   bool asks_ack = false;
   bool is_idle = false;  // the request is a named attempt, has changed nothing, and has no note
+  bool is_wide = false;  // one of its scripts has come to keys of other partitions before
   std::optional<uint32_t> owed_at;  // not sent: the core whose OwedReplies have it
   int64_t took_ns = 0;              // not sent: what a command has taken on this node
   bool too_long = false;  // not sent: the reply was given up, and the client is to be closed
   bool leaders_are_apart = false;  // not sent: a search is refused, since several nodes lead
   std::string error;  // instead of everything below when not empty; without '-' and CRLF
-  std::vector<std::string> replies;  // one for each command, as RESP
+  std::vector<std::string> replies;  // as RESP; one for each command that has run
   std::vector<uint64_t> revisions;   // kWatch: one for each key
 
   static PeerReply Error(std::string_view text);

@@ -43,77 +43,79 @@ enum class Trait : uint64_t {
   kEndsConnection = uint64_t{1} << 11,
   // A session command that neither sees nor changes anything that other clients or the connection's
   // earlier requests do. So it needn't wait for those (dispatch/turn.h). kOnlyEchoes implies it.
-  kKeepsToItself = uint64_t{1} << 40,
+  kKeepsToItself = uint64_t{1} << 12,
+  // Its client can't move to another core afterwards, so it may do that first.
+  kTiesToCore = uint64_t{1} << 13,
 
   // ---- The cluster
 
   // Where it runs on the meta partition or on a numbered one, it needs a cluster. It concerns the
   // records or the group there, and no keys unless it needs every partition.
-  kAboutCluster = uint64_t{1} << 12,
+  kAboutCluster = uint64_t{1} << 14,
   // It counts the copies of what was written before, so it needs real logs and overtakes nothing.
-  kCountsCopies = uint64_t{1} << 13,
+  kCountsCopies = uint64_t{1} << 15,
   // It hands a partition to another leader, which the node itself does during a pause too.
-  kMovesLeader = uint64_t{1} << 14,
+  kMovesLeader = uint64_t{1} << 16,
   // It makes partitions move. The client's node has to know of that by the reply, or it would say
   // that no move is left.
-  kStartsMoves = uint64_t{1} << 15,
+  kStartsMoves = uint64_t{1} << 17,
   // It adds or removes a member. The audit log has that even if no client has asked for it.
-  kChangesMembers = uint64_t{1} << 16,
+  kChangesMembers = uint64_t{1} << 18,
   // A node that was removed runs it, since it has an error of its own that Redis understands.
-  kRunsWhenRemoved = uint64_t{1} << 17,
+  kRunsWhenRemoved = uint64_t{1} << 19,
   // A node that was removed closes the connection without a reply. Libraries go to the next
   // Sentinel when one is silent, but not all do after an error.
-  kSilentWhenRemoved = uint64_t{1} << 18,
+  kSilentWhenRemoved = uint64_t{1} << 20,
 
   // ---- Several partitions
 
   // It takes long, so each partition runs it by itself even if one node leads them all.
-  kRunsApart = uint64_t{1} << 19,
+  kRunsApart = uint64_t{1} << 21,
   // A distributed transaction has to copy little more for it than its reply has.
-  kNeedsLittle = uint64_t{1} << 20,
+  kNeedsLittle = uint64_t{1} << 22,
   // It takes what blocked clients wait for, although its key doesn't shrink (XREADGROUP).
-  kTakesInPlace = uint64_t{1} << 21,
+  kTakesInPlace = uint64_t{1} << 23,
   // It may close revisions of histories, of which a prepared transaction may have drawn one.
-  kClosesRevisions = uint64_t{1} << 22,
+  kClosesRevisions = uint64_t{1} << 24,
   // It does nothing else, and only for the history whose prefix is args[3].
-  kOnlyClosesRevisions = uint64_t{1} << 23,
+  kOnlyClosesRevisions = uint64_t{1} << 25,
 
   // ---- Keys, locks and sessions
 
   // It tells how a key is kept or was used. So it needs no items of a list, and a copy of the key
   // can't answer it.
-  kDescribesKey = uint64_t{1} << 24,
+  kDescribesKey = uint64_t{1} << 26,
   // It counts as an access even for clients with CLIENT NO-TOUCH, since it has no other purpose.
-  kAlwaysTouches = uint64_t{1} << 25,
+  kAlwaysTouches = uint64_t{1} << 27,
   // It acquires locks, and may have to ask for the session of their holder.
-  kTakesLocks = uint64_t{1} << 26,
+  kTakesLocks = uint64_t{1} << 28,
   // It concerns a session. The keys that it doesn't name are those of the session, which a
   // distributed transaction can find. Any role of etcd allows it, since a lease is a session.
-  kAboutSession = uint64_t{1} << 27,
+  kAboutSession = uint64_t{1} << 29,
   // It only keeps a session alive, so it runs beside a long command.
-  kKeepsSession = uint64_t{1} << 28,
+  kKeepsSession = uint64_t{1} << 30,
   // It only keeps leases of etcd alive, so it doesn't wait behind other requests.
-  kKeepsLeases = uint64_t{1} << 29,
+  kKeepsLeases = uint64_t{1} << 31,
   // Sent again after it was done, it answers 0 (MayComeFromFirst).
-  kZeroWhenRepeated = uint64_t{1} << 30,
+  kZeroWhenRepeated = uint64_t{1} << 32,
 
   // ---- Members of sorted sets, which may be leased jobs (request/room_claim.h)
 
   // A guard that fails unless the set has the member args[2].
-  kGuardsJob = uint64_t{1} << 31,
+  kGuardsJob = uint64_t{1} << 33,
   // It gives its last argument a score. With five arguments or fewer, it names no other member.
-  kRescoresJob = uint64_t{1} << 32,
+  kRescoresJob = uint64_t{1} << 34,
   // It removes the member args[2].
-  kRemovesJob = uint64_t{1} << 33,
+  kRemovesJob = uint64_t{1} << 35,
 
   // ---- Debugging and documentation
 
   // Tests can lift its kNoscript (Scripting::allow_debug). Scripts then get only its in_script.
-  kDebugs = uint64_t{1} << 34,
+  kDebugs = uint64_t{1} << 36,
   // Its last argument is a floating-point number, although the name is that of an integer.
-  kEndsWithFloat = uint64_t{1} << 35,
+  kEndsWithFloat = uint64_t{1} << 37,
   // It answers the help text of its container.
-  kShowsHelp = uint64_t{1} << 36,
+  kShowsHelp = uint64_t{1} << 38,
 };
 
 using enum Trait;

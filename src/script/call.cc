@@ -89,6 +89,11 @@ bool ScriptCalls::IsHere(const Command& command, Args args) {
   return true;
 }
 
+bool ScriptCalls::MayRunOnCopy(const Command& command, Args args) {
+  return IsPlainRead(command) && IsHere(command, args) &&
+         !context_.IsLatched({&command, args, db_});
+}
+
 bool ScriptCalls::Renews(const Command& command, Args args) const {
   if (!command.has(engine::kDenyOom)) return false;
   if (command.OnlyRenews(args)) return true;
@@ -160,6 +165,10 @@ std::string_view ScriptCalls::Call(Args args, int protocol, std::string* reply) 
   if (!ArityFits(*command, args.size())) {
     return Refuse(command, "Wrong number of args calling Redis command from script");
   }
+  if (context_.caller.on_copy && !MayRunOnCopy(*command, args)) {
+    runs.EndScript(engine::kTryAgain);
+    return runs.end_reason();
+  }
   const std::string_view refusal = Judge(*command, args);
   if (!refusal.empty()) return Refuse(command, refusal);
   Monitor(*command, args);
@@ -198,7 +207,7 @@ void ScriptCalls::Publish(bool sharded, Args args, resp::Writer& writer) {
   const engine::CoreState* core = context_.partition().host()->core();
   const engine::PubSub::Publication publication{sharded, args[1], args[2]};
   writer.Integer(core->pubsub().ReceiversOf(publication));
-  engine::PubSub::PublishWhenCommitted(&context_, publication);
+  context_.PublishWhenCommitted(publication);
 }
 
 std::string_view ScriptCalls::RunSession(const Command& command, Args args, int protocol,

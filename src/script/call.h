@@ -54,6 +54,8 @@ class ScriptCalls final : public ScriptHost {
   std::string_view Judge(const engine::Command& command, engine::Args args);
   // Whether all keys of the command are in this partition.
   bool IsHere(const engine::Command& command, engine::Args args);
+  // See engine::Caller::on_copy.
+  bool MayRunOnCopy(const engine::Command& command, engine::Args args);
   // Runs commands that touch no key. The same results as Call.
   std::string_view RunSession(const engine::Command& command, engine::Args args, int protocol,
                               std::string* reply);

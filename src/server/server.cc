@@ -150,14 +150,24 @@ Status Server::Start() {
   engine_->Start();
   sides_.resize(engine_->cores());
   OnEveryCore([this](engine::Core& core, CoreSide& side) {
-    side.sessions = std::make_unique<SessionList>(&core, sides_[0].sessions.get());
+    side.sessions = std::make_unique<SessionList>(&core);
     if (core.config().etcd_port != 0) side.etcd = std::make_unique<etcd::Port>(&core);
   });
+  StartPacker();
   RETURN_IF_ERROR(CheckLoadedDatabases(stored_in_memory));
   RETURN_IF_ERROR(LearnUsers());
   RETURN_IF_ERROR(AwaitFounders());
   RETURN_IF_ERROR(AskForMemoryDatabases());
   return AdmitClients(std::move(doors).value());
+}
+
+void Server::StartPacker() {
+  std::vector<SessionList*> lists;
+  for (const CoreSide& side : sides_) lists.push_back(side.sessions.get());
+  OnEveryCore([&lists](engine::Core& core, CoreSide& side) {
+    if (core.number() == 0) side.packer = std::make_unique<CorePacker>(&core, lists);
+  });
+  for (SessionList* const list : lists) list->SetPacker(sides_[0].packer.get());
 }
 
 Status Server::AdmitClients(std::vector<BoundDoor> doors) {
@@ -355,7 +365,7 @@ Result<net::Socket> Server::ConnectLink(const http::Login& login) {
     return Status::FromErrno("ERR no connection for HTTP", errno);
   }
   net::Socket own(ends[0]);
-  const uint32_t core = next_link_++ % engine_->client_cores();
+  const uint32_t core = next_link_++ % engine_->cores();
   const std::optional<Status> accepted = http::AskEngine<Status>(
       *engine_, kConnectMs,
       [this, login, end = net::Socket(ends[1])](engine::Core& there,

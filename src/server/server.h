@@ -35,6 +35,7 @@
 #include "redis/source_follower.h"
 #include "script/scripting.h"
 #include "server/config_loader.h"
+#include "server/core_packer.h"
 #include "server/session.h"
 
 namespace holdfast::server {
@@ -67,11 +68,12 @@ class Server final : private commands::Process {
   // The clients' side of one core.
   struct CoreSide {
     std::unique_ptr<SessionList> sessions;
-    std::unique_ptr<etcd::Port> etcd;  // null without an etcd-port
+    std::unique_ptr<CorePacker> packer;  // of core 0
+    std::unique_ptr<etcd::Port> etcd;    // null without an etcd-port
     std::vector<std::pair<Door, std::unique_ptr<net::Listener>>> listeners;
   };
 
-  // Gives a connection that `core` has accepted to the core with the fewest clients. That core's
+  // Gives a connection that `core` has accepted to the one that is to serve it. That core's
   // thread.
   void Assign(uint32_t core, net::Socket socket, const net::TlsSlot* tls);
   // The addresses of `config` with its ports.
@@ -86,6 +88,7 @@ class Server final : private commands::Process {
   static Result<net::Socket> ListenOnSocketFile(const engine::Config& config);
   void OpenSocketFile(const engine::Config& config, net::Socket socket);
   // The last step of the start.
+  void StartPacker();
   Status AdmitClients(std::vector<BoundDoor> doors);
   // Says in the log which doors of `config` are open, and which are left out.
   static void TellOfDoors(const engine::Config& config, const std::vector<Door>& open);

@@ -10,18 +10,7 @@
 namespace holdfast::server {
 
 void Server::Assign(uint32_t core, net::Socket socket, const net::TlsSlot* tls) {
-  // A core with partitions works for the clients of all others. Where those are many, it gets
-  // fewer of its own.
-  constexpr size_t kWeight = 4;
-  const engine::SlotMap& map = engine_->map();
-  const bool has_helpers = engine_->client_cores() > kWeight * map.partitions().size();
-  const auto load = [&](uint32_t i) {
-    return sides_[i].sessions->expected() * (has_helpers && map.HasPartitionOn(i) ? kWeight : 1);
-  };
-  uint32_t target = core;
-  for (uint32_t i = 0; i < engine_->client_cores(); ++i) {
-    if (load(i) < load(target)) target = i;
-  }
+  const uint32_t target = sides_[0].packer->CoreForNewClient(engine_->core(core));
   SessionList* const sessions = sides_[target].sessions.get();
   sessions->Expect();
   if (target == core) return sessions->Accept(std::move(socket), tls);
@@ -46,7 +35,7 @@ std::vector<Server::Door> Server::DoorsOf(const engine::Config& config) {
 
 Result<std::vector<Server::BoundDoor>> Server::Bind(const engine::Config& config,
                                                     bool listen) const {
-  const size_t sockets = engine_ == nullptr ? 1 : engine_->client_cores();
+  const size_t sockets = engine_ == nullptr ? 1 : engine_->cores();
   std::vector<BoundDoor> bound;
   for (const Door& door : DoorsOf(config)) {
     if (std::find(doors_.begin(), doors_.end(), door) != doors_.end()) continue;
@@ -109,7 +98,6 @@ void Server::TellOfDoors(const engine::Config& config, const std::vector<Door>& 
 void Server::OpenDoors(std::vector<BoundDoor> doors) {
   for (const BoundDoor& door : doors) doors_.push_back(door.door);
   OnEveryCore([this, &doors](engine::Core& core, CoreSide&) {
-    if (core.number() >= engine_->client_cores()) return;
     for (BoundDoor& door : doors) OpenDoor(core.number(), door.door, door.binding.Take());
   });
 }
@@ -138,7 +126,6 @@ Status Server::ChangeListeners(engine::Core& core, const engine::Config& config)
       std::erase_if(sides_[i].listeners, [&](const auto& listener) {
         return listener.first.port != 0 && std::ranges::count(wanted, listener.first) == 0;
       });
-      if (i >= engine_->client_cores()) return;
       for (BoundDoor& door : *shared) {
         net::Socket socket;
         {

@@ -78,10 +78,7 @@ Session::Session(engine::Core* the_core, uint64_t the_id, net::Socket socket,
   encrypted = connection_.tls() != nullptr;
   fd = connection_.fd();
   created_ms = last_interaction_ms = core->clock().MonotonicMs();
-  // No other thread locks a core without partitions.
-  if (core->engine().client_cores() > 1 && !core->partitions().empty()) {
-    connection_.YieldToCoreLocks();
-  }
+  if (core->engine().cores() > 1) connection_.YieldToCoreLocks();
   core->access().Admit(this);
   const Status status = connection_.SetKeepAlive(static_cast<int>(core->config().tcp_keepalive_s));
   if (!status.ok() && !net::IsSocketPath(address))
@@ -105,7 +102,7 @@ Session::~Session() {
   core->pubsub().UnsubscribeAll(this);
   if (monitor) core->engine().counters().monitors.fetch_sub(1);
   core->RemoveClient(this);
-  core->engine().ReleaseClient();
+  if (!has_moved_) core->engine().ReleaseClient();
 }
 
 // ---- Input
@@ -123,6 +120,11 @@ void Session::OnData(std::string_view bytes) {
   }
   core->stats()->input_bytes += bytes.size();
   ++core->stats()->reads;
+  // Invalidations of other cores go in front of the replies.
+  if (tracking != nullptr && core->has_mail() && MayProcess()) {
+    stalled_ = true;
+    core->ResumeLater(this);
+  }
   if (offered_) {
     // The bytes are in input_ already, behind the earlier ones.
     CHECK(bytes.data() == input_.data() + offer_begin_);
@@ -248,12 +250,13 @@ void Session::ProcessBuffered() {
   if (closing) return;
   TakeOfferBack();
   while (MayProcess()) {
-    const size_t used = Process(std::string_view(input_).substr(consumed_));
-    if (!std::exchange(gave_input_, false)) {
-      consumed_ += used;
-      break;
-    }
-    // What was behind the large request is in a new buffer.
+    const bool has_permit = copy_permit.is_answered();
+    const size_t bytes = has_permit ? permitted_bytes_ : std::string_view::npos;
+    const size_t used = Process(std::string_view(input_).substr(consumed_, bytes));
+    // What was behind a large request is in a new buffer.
+    if (std::exchange(gave_input_, false)) continue;
+    consumed_ += used;
+    if (!has_permit || consumed_ == input_.size()) break;
   }
   if (consumed_ == input_.size()) {
     if (input_.capacity() > kKeepCapacity) {
@@ -279,6 +282,10 @@ size_t Session::Process(std::string_view input) {
   const int64_t began_ns = core->command_ns();
   engine::Taken taken{.requests = 1};
   while (MayProcess() && used < input.size()) {
+    if (answered_bytes != 0) {
+      used += std::exchange(answered_bytes, 0);
+      continue;
+    }
     core->YieldToCoreLocks(taken.requests);
     const std::string_view rest = input.substr(used);
     limits.authenticated = authenticated || !core->access().MustAuthenticate(*this);
@@ -287,7 +294,7 @@ size_t Session::Process(std::string_view input) {
     } else if (ahead.empty() && parser_.idle()) {
       ahead.Read(rest, limits);
     }
-    taken = ahead.empty() ? ParseAndTake(rest, limits) : TakeAhead(&ahead);
+    taken = ahead.empty() ? ParseAndTake(rest, limits) : TakeAhead(&ahead, rest, limits);
     if (taken.requests == 0 || gave_input_) break;
     used += taken.bytes;
     if (core->command_ns() - began_ns > kSliceNs && used < input.size() && MayProcess()) {
@@ -295,6 +302,8 @@ size_t Session::Process(std::string_view input) {
       core->ResumeLater(this);
     }
   }
+  if (copy_permit.TakeQuestion()) permitted_bytes_ = input.size() - used;
+  copy_permit.Expire();
   processing_ = false;
   return used;
 }
@@ -324,11 +333,15 @@ engine::Taken Session::NoteDispatched(engine::Dispatched dispatched, size_t byte
   return {.requests = 1, .bytes = bytes};
 }
 
-engine::Taken Session::TakeAhead(engine::LookAhead* ahead) {
+engine::Taken Session::TakeAhead(engine::LookAhead* ahead, std::string_view input,
+                                 const resp::ParserLimits& limits) {
   static_assert(engine::LookAhead::kMostBytes < data::kSharedFrom, "see DispatchLarge");
   const engine::LookAhead::Parsed& request = ahead->front();
   if (!MayTake(request.args)) return {};
   if (request.simple != nullptr) {
+    if (const auto dispatched = engine::PrepareSimple(this, ahead, input, limits)) {
+      return NoteDispatched(*dispatched, /*bytes=*/0);
+    }
     // A user's share is asked for each request.
     const uint32_t most = user->share() == nullptr ? UINT32_MAX : 1;
     const engine::Taken taken = engine::DispatchSimple(this, ahead, most);
@@ -474,6 +487,7 @@ void Session::Resume() {
   // When called from inside Process (the reply came at once), the loop there goes on by itself.
   if (processing_) return;
   ProcessBuffered();
+  copy_permit.Expire();
   PaceInput();
 }
 
@@ -502,7 +516,7 @@ void Session::Flush() {
       // What the kernel doesn't take at once stays where it is.
       connection_.WriteOwned(std::exchange(out_, std::string()));
     } else {
-      const bool is_last_step = all && !may_end && !close_after_reply && !moves_;
+      const bool is_last_step = all && !may_end && !close_after_reply && !move_.has_value();
       connection_.WriteWithOthers(out_, is_last_step ? core->gathered_sends() : nullptr);
     }
     if (all) break;
@@ -520,11 +534,7 @@ void Session::Flush() {
       closing = true;
       last_interaction_ms = core->clock().MonotonicMs();
       connection_.CloseAfterWrite(kCloseDeadlineMs);
-    } else if (moves_ && !dirty && connection_.pending_bytes() == 0 && !connection_.closing()) {
-      // Not when the write above has found the client gone, nor before the end of the turn, since
-      // who flushes earlier goes on using the client.
-      Move();
-    } else if (CheckOutputLimit()) {
+    } else if (!TryMove() && CheckOutputLimit()) {
       NoteMemory();
       ResumeWhenRead();
     }
@@ -590,7 +600,7 @@ bool Session::CheckOutputLimit(size_t more) {
 }
 
 void Session::OnDrained() {
-  if (moves_ || close_after_reply) MarkDirty();
+  if (move_.has_value() || close_after_reply) MarkDirty();
   soft_limit_since_ms_ = 0;
   ResumeWhenRead();
 }
@@ -626,6 +636,7 @@ void Session::Check(int64_t now_ms) {
   if (closing && now_ms - last_interaction_ms > kLongestClosingMs) Close("it reads too slowly");
   if (closing) return;
   PaceInput();  // it may wait for keys by now
+  CheckMove();
   if (!CheckOutputLimit()) return;
   // A client that reads isn't idle, however long its reply takes.
   if (const size_t output = output_bytes(); output != seen_output_bytes_) {

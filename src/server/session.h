@@ -2,9 +2,11 @@
 // only. Owned by the SessionList of that core, which destroys it after OnClosed.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -18,7 +20,9 @@
 
 namespace holdfast::server {
 
+class CorePacker;
 class SessionList;
+struct ClientMove;
 struct MovedSession;
 
 class Session final : public engine::Client, public net::ConnectionHandler {
@@ -40,6 +44,7 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   size_t output_bytes() const override { return replies.bytes() + connection_.pending_bytes(); }
 
   bool MoveToFirstCore() override;
+  bool MoveBeforeTying() override;
 
   // ---- net::ConnectionHandler
   void OnData(std::string_view bytes) override;
@@ -68,22 +73,44 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   // Closes an idle client, or one that waits; others when their replies are out.
   void CloseForShutdown();
 
+  // ---- Other cores; session_move.cc.
+  bool IsFreeToMove() const { return !IsTied() && !closing && !move_.has_value(); }
+  // Goes on at that core, if it comes to rest soon. REQUIRES: IsFreeToMove.
+  void MoveForLoad(uint32_t to) { PlanMove(to, MoveFor::kLoad); }
+  void CountAsTied(SessionList* list);  // null: it isn't
   // Goes on as the client that it was on another core.
   void Continue(MovedSession moved);
 
  private:
+  // With the last two, its next request waits for the move.
+  enum class MoveFor : uint8_t { kLoad, kTying, kFirstCore };
+  struct Move {
+    uint32_t to;
+    MoveFor reason;
+  };
+
+  // Whether its core keeps something for it for as long as the client likes.
+  bool IsTied() const;
+  // Whether it keeps nothing, apart from replies.
+  bool HasNothingAtCore() const;
+  void PlanMove(uint32_t to, MoveFor reason);
+  // Part of Check: forgets a move for the load, and counts the client as it is.
+  void CheckMove();
+  bool IsReadyToMove();
+  // True: another core has the client, and this is destroyed. REQUIRES: replies.empty().
+  [[nodiscard]] bool TryMove();
+
   // Whether the client has stopped waiting for the bytes that have just been read, while this node
   // stood still. Many libraries send those requests again on a new connection.
   bool HasGivenUp() const;
-  // Gives the client to core 0, and destroys this.
-  void Move();
   // Takes requests from `input` until none is whole or the client has to wait; returns how many
   // bytes were used.
   size_t Process(std::string_view input);
   void ProcessBuffered();
   // These two take the next request, and the first one perhaps more. None is taken if it isn't
   // whole, or has to wait.
-  engine::Taken TakeAhead(engine::LookAhead* ahead);
+  engine::Taken TakeAhead(engine::LookAhead* ahead, std::string_view input,
+                          const resp::ParserLimits& limits);
   engine::Taken ParseAndTake(std::string_view input, const resp::ParserLimits& limits);
   // False: the request has to wait, or the client is closed.
   bool MayTake(engine::Args args);
@@ -151,13 +178,17 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   bool gave_input_ = false;  // DispatchLarge has given the buffer away
   bool offered_ = false;  // OnReadBuffer has grown input_: only bytes before offer_begin_ are there
   size_t offer_begin_ = 0;
-  bool stalled_ = false;      // the engine is overloaded or paused: Resume will come
-  bool unread_ = false;       // the client has to read first: see MayReply
-  bool throttled_ = false;    // EndThrottle will come
-  bool input_ended_ = false;  // the client has closed its side; see OnInputEnded
-  bool may_run_ = false;      // the next request, whatever its user has taken
-  bool shuts_down_ = false;   // CloseForShutdown was called
-  bool moves_ = false;        // once its replies are out
+  bool stalled_ = false;            // the engine is overloaded or paused: Resume will come
+  bool unread_ = false;             // the client has to read first: see MayReply
+  bool throttled_ = false;          // EndThrottle will come
+  bool input_ended_ = false;        // the client has closed its side; see OnInputEnded
+  bool may_run_ = false;            // the next request, whatever its user has taken
+  bool shuts_down_ = false;         // CloseForShutdown was called
+  bool has_moved_ = false;          // it still counts for maxclients
+  std::optional<Move> move_;        // once its replies are out
+  SessionList* tied_at_ = nullptr;  // the list that counts it as tied
+  // The input that had arrived when it asked for Client::copy_permit, which holds only for that.
+  size_t permitted_bytes_ = 0;
   bool processing_ = false;
   size_t checked_bytes_ = 0;  // OutputAhead() when MayReply last checked the limits
   std::string out_;
@@ -170,17 +201,28 @@ class Session final : public engine::Client, public net::ConnectionHandler {
 // The sessions of one core.
 class SessionList {
  public:
-  // `first`: those of core 0; null: these are.
-  SessionList(engine::Core* core, SessionList* first);
+  explicit SessionList(engine::Core* core);
   ~SessionList();
+  // REQUIRES: before the first client comes.
+  void SetPacker(const CorePacker* packer) { packer_ = packer; }
+  const CorePacker& packer() const { return *packer_; }
   // Clients that it has, or will get. Any thread.
   size_t expected() const { return expected_.load(std::memory_order_relaxed); }
+  // Those of them that can't move any more, and the others; roughly. Any thread.
+  size_t tied() const { return static_cast<size_t>(tied_.load(std::memory_order_relaxed)); }
+  size_t untied() const {
+    const size_t all = expected();
+    return all - std::min(all, tied());
+  }
+  void CountTied(int more) { tied_.fetch_add(more, std::memory_order_relaxed); }
   // A connection is on its way to Accept. Any thread.
   void Expect() { expected_.fetch_add(1, std::memory_order_relaxed); }
   // A connection was accepted, which was expected; `tls`: at the tls-port, null otherwise.
   void Accept(net::Socket socket, const net::TlsSlot* tls);
   // A client of another core comes here.
   void TakeOver(MovedSession moved);
+  // Has some of its clients go on at another core.
+  void Give(const ClientMove& move);
   // As Accept, for a program at the HTTP port. InvalidArgument: it may not log in.
   Status AcceptLink(net::Socket socket, const http::Login& login);
   // A connection of the tls-port ended before its handshake did.
@@ -202,7 +244,6 @@ class SessionList {
   }
   static constexpr int64_t kStallMs = 1500;
   Throttle& throttle() { return throttle_; }
-  SessionList* first() { return first_; }
 
  private:
   // Whether the client may stay.
@@ -210,8 +251,9 @@ class SessionList {
   void CheckAll();
 
   engine::Core* const core_;
-  SessionList* const first_;  // of core 0
+  const CorePacker* packer_ = nullptr;
   std::atomic<size_t> expected_{0};
+  std::atomic<int> tied_{0};
   absl::flat_hash_map<uint64_t, std::unique_ptr<Session>> sessions_;
   Throttle throttle_;
   bool closed_ = false;         // CloseAll was called

@@ -16,9 +16,8 @@ constexpr uint64_t kCheckMs = 500;
 
 }  // namespace
 
-SessionList::SessionList(engine::Core* core, SessionList* first)
+SessionList::SessionList(engine::Core* core)
     : core_(core),
-      first_(first == nullptr ? this : first),
       throttle_(core),
       checked_ms_(core->clock().MonotonicMs()),
       check_(&core->loop()) {
@@ -98,6 +97,7 @@ void SessionList::HttpRefused(const std::string& address) {
 
 void SessionList::Remove(Session* session) {
   expected_.fetch_sub(1, std::memory_order_relaxed);
+  session->CountAsTied(nullptr);
   sessions_.erase(session->id);
 }
 

@@ -12,8 +12,9 @@ wait_exit() or allow_exit(). A test that provokes a fault declares it by expect_
 
 What can't be tested on this machine is left out by skip() or skip_part(), and is counted apart.
 
+A server that is given several cores or partitions spreads its clients over the cores, unless the test says otherwise.
 With $HOLDFAST_PARTITIONS=16 servers have so many partitions on two cores, with $HOLDFAST_CORES=4 so many
-cores and partitions, unless the test says otherwise: nothing may depend on these numbers. With $HOLDFAST_TABLES=yes
+cores, unless the test says otherwise: nothing may depend on these numbers. With $HOLDFAST_TABLES=yes
 every batch of the persister becomes a table.
 
 $HOLDFAST may name a redis-server, to see whether a test says the truth about Redis; options that only
@@ -178,6 +179,9 @@ class Server:
         options.pop("founds", None)
         if SIZES and not {"partitions", "cores", "config"} & set(options):
             options |= {"cores": 2, **SIZES}
+        # A test that names several cores or partitions is about what crosses between them.
+        if self.binary == BINARY and "config" not in options and any(str(options.get(name, 1)) != "1" for name in ("cores", "partitions")):
+            options.setdefault("spread_clients", "yes")
         words = [self.binary, "--port", str(self.port), "--dir", str(self.directory)]
         if IS_REDIS:
             self.directory.mkdir(exist_ok=True)

@@ -34,7 +34,7 @@ class Core final : public engine::RouteHost, public engine::PeerLinks {
   uint64_t author_node() const override;
   bool in_cluster() const override { return true; }
   uint32_t cores() const override { return kCores; }
-  const engine::WideScripts& wide_scripts() const override { return wide_scripts_; }
+  engine::WideScripts& wide_scripts() override { return wide_scripts_; }
   bool has_caching_clients() const override { return false; }
   uint32_t DatabasesInMemory() const override;
   std::atomic<size_t>& held_bytes(uint32_t core) override;

@@ -279,7 +279,7 @@ class Node final : public engine::PartitionHost {
   void Deliver(const engine::ReplyAddress& address, std::string bytes) override;
   void WakeClient(uint64_t) override {}
   void GatesLost(engine::Partition* partition) override;
-  void Requeue(engine::Partition* partition, engine::BlockedRequest request) override;
+  void Requeue(engine::BlockedRequest request) override;
   void StandingChanged(engine::Partition* partition) override;
   void Rebuild(engine::Partition* partition, engine::RebuildRequest request) override;
   void LoadValues(engine::Partition* partition, engine::ValueRequest request) override;

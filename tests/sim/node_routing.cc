@@ -140,7 +140,7 @@ void Node::Deliver(const engine::ReplyAddress& address, std::string bytes) {
   if (sessions_ != nullptr) sessions_->Deliver(address, std::move(bytes));
 }
 
-void Node::Requeue(engine::Partition*, engine::BlockedRequest request) {
+void Node::Requeue(engine::BlockedRequest request) {
   if (sessions_ != nullptr) sessions_->Requeue(std::move(request));
 }
 

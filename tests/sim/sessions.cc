@@ -206,13 +206,24 @@ bool Sessions::ReadsAsFollower(const engine::Operation& operation) {
   const engine::PeerCommand& one = operation.request.commands[0];
   engine::Partition* const partition = node_->partition(operation.request.partition);
   if (partition->ready() || !engine::IsKeyRead(*one.command) || rng_.Chance(1, 4)) return false;
-  engine::BlockedRequest read;
-  read.address = operation.reply;
-  read.command = one.command;
-  read.args = engine::OwnedArgs(one.args.args());
-  read.db = one.db;
-  const bool confirms = node_->options().mutant != Mutant::kFollowersRead;
-  partition->reads().ReadAsFollower(std::move(read), confirms);
+  auto read = [this, place = operation.reply, id = partition->id(), one](bool is_current) {
+    // The client's core comes to it a moment later.
+    node_->CoreAt(0).Post(place.core, [this, place, id, one, is_current] {
+      if (!sessions_.contains(place.client)) return;
+      const engine::Request request{one.command, one.args.args(), one.db};
+      std::string reply;
+      const bool is_answered = is_current && node_->map().Serves(id) &&
+                               node_->partition(id)->ReadCopy(request, {}, &reply);
+      is_answered ? Answer(place, std::move(reply)) : NewOperation(place)->Start();
+    });
+  };
+  if (node_->options().mutant == Mutant::kFollowersRead) {
+    read(true);
+  } else {
+    const bool is_brief = operation.reply.client % 2 == 0;
+    partition->reads().WhenCurrent(is_brief ? engine::Patience::kBrief : engine::Patience::kLong,
+                                   std::move(read));
+  }
   return true;
 }
 
@@ -364,12 +375,9 @@ void Sessions::Requeue(engine::BlockedRequest request) {
   auto give = [this, place, request = std::move(request)]() mutable {
     if (node_->forwarding(place.core).Requeue(&request) || !sessions_.contains(place.client))
       return;
-    if (request.command == nullptr) {
-      if (node_->options().mutant == Mutant::kUndoneOutOfOrder && Repeat(place)) return;
-      return Answer(place, PeerReply::Error(engine::kTryAgain).TakeBytes());
-    }
-    CHECK(engine::IsKeyRead(*request.command));
-    node_->CoreAt(0).Post(place.core, [this, place] { NewOperation(place)->Start(); });
+    CHECK(request.command == nullptr);
+    if (node_->options().mutant == Mutant::kUndoneOutOfOrder && Repeat(place)) return;
+    Answer(place, PeerReply::Error(engine::kTryAgain).TakeBytes());
   };
   place.core == 0 ? give() : node_->CoreAt(0).Post(place.core, std::move(give));
 }

@@ -158,7 +158,13 @@ void EnableRedirected(const std::shared_ptr<Deferred>& deferred, TrackingOptions
   engine::Core& home = deferred->home();
   const uint64_t target = options.redirect;
   home.engine().Gather<bool>(
-      home, [target](engine::Core& core) { return core.clients().contains(target); },
+      home,
+      [target](engine::Core& core) {
+        const auto found = core.clients().find(target);
+        if (found == core.clients().end()) return false;
+        found->second->gets_redirects = true;
+        return true;
+      },
       [deferred, options = std::move(options)](std::vector<bool> found) mutable {
         const auto it = std::find(found.begin(), found.end(), true);
         if (it == found.end()) {
@@ -250,7 +256,8 @@ constexpr Row kClientTrackingRows[] = {
     Row("client|tracking", ClientTracking, -3, kNoscript | kLoading | kStale | kNoMulti, "6.0.0",
         "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] "
         "[OPTOUT] [NOLOOP]",
-        "Turns invalidations for a client's own cache on or off", "O(1); O(N*N) with N prefixes"),
+        "Turns invalidations for a client's own cache on or off", "O(1); O(N*N) with N prefixes")
+        .Traits(kTiesToCore),
     Row("client|caching", ClientCaching, 3, kNoscript | kLoading | kStale | kNoMulti, "6.0.0",
         "<YES | NO>", "Opts the keys of the next command in or out of tracking", "O(1)")
         .Traits(kKeepsToItself),

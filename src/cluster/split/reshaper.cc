@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/processors.h"
 #include "cluster/standby/roles.h"
 #include "config/descriptors.h"
 #include "request/errors.h"
@@ -340,20 +339,18 @@ raft::NodeId Reshaper::FindAbsent() const {
 void Reshaper::EndPeriod() {
   period_ms_ = NowMs();
   const auto measure = [](engine::Core& core) {
-    NodeFigures figures;
-    figures.cores = {{core.stats()->turn_ns, RunnableNs(core.thread_id())}};
+    std::vector<PartitionFigures> figures;
     for (const auto& partition : core.partitions()) {
       if (partition->is_meta() || !core.engine().map().Serves(partition->id())) continue;
-      figures.partitions.push_back(MeasurePartition(*partition, core.config().partition_max_bytes));
+      figures.push_back(MeasurePartition(*partition, core.config().partition_max_bytes));
     }
     return figures;
   };
-  engine_->Gather<NodeFigures>(*core_, measure, [this](std::vector<NodeFigures> of_cores) {
+  using OfCore = std::vector<PartitionFigures>;
+  engine_->Gather<OfCore>(*core_, measure, [this](const std::vector<OfCore>& of_cores) {
     NodeFigures all;
-    for (NodeFigures& one : of_cores) {
-      if (all.cores.size() < engine_->client_cores()) all.cores.push_back(one.cores[0]);
-      std::ranges::move(one.partitions, std::back_inserter(all.partitions));
-    }
+    all.cores = engine_->cores();
+    for (const OfCore& one : of_cores) all.partitions.append_range(one);
     std::ranges::sort(all.partitions, {}, [](const auto& one) { return one.slots.first; });
     Decide(std::move(all));
   });
@@ -363,7 +360,7 @@ void Reshaper::Decide(NodeFigures figures) {
   using enum ShapePolicy::Wish::Kind;
   figures.at_ms = NowMs();
   figures.nodes = cluster_ == nullptr ? 1 : cluster_->view(*core_).members();
-  figures.least_partitions = std::max<size_t>(engine_->map().founded(), figures.nodes);
+  figures.least_partitions = std::max<size_t>(engine_->configured_partitions(), 1);
   figures.max_bytes = core_->config().partition_max_bytes;
   for (PartitionFigures& one : figures.partitions) one.was_moved = WasMoved(one.id);
   const std::optional<ShapePolicy::Wish> wish = policy_.EndPeriod(figures);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/rng.h"
@@ -14,7 +15,10 @@ namespace {
 using Wish = ShapePolicy::Wish;
 
 // In millionths of a core's time.
-constexpr uint64_t kBusyCore = 700'000;
+// Only commands count. What their connections take moves with the clients (server/core_packer.h).
+constexpr uint64_t kBusyCore = 600'000;
+// The period before a busy one may have had only the beginning of the load.
+constexpr uint64_t kBecomingBusy = kBusyCore / 4;
 constexpr uint32_t kIdlePartition = 5'000;
 // In percent of a partition's requests.
 constexpr uint32_t kOneHotSlot = 60;
@@ -102,24 +106,25 @@ uint32_t ShapePolicy::LoadOf(uint32_t id) const {
 void ShapePolicy::Note(const NodeFigures& now) {
   const int64_t ms = now.at_ms - std::exchange(at_ms_, now.at_ms);
   const bool is_first = ++period_ == 1;
-  cores_.resize(now.cores.size());
-  for (size_t i = 0; i < cores_.size(); ++i) {
-    CoreTimes& before = cores_[i].times;
-    const bool is_busy =
-        std::max(MillionthsOf(&before.turn_ns, now.cores[i].turn_ns, ms),
-                 MillionthsOf(&before.runnable_ns, now.cores[i].runnable_ns, ms)) > kBusyCore;
-    cores_[i].busy_periods = is_busy ? cores_[i].busy_periods + 1 : 0;
-    cores_[i].load = 0;
-  }
+  std::vector<uint64_t> loads(now.cores);
   std::map<uint32_t, Known> all;
   for (const PartitionFigures& partition : now.partitions) {
-    const Known fresh{is_first ? 0 : period_ + kRestPeriods, period_};
+    const Known fresh{is_first ? 0 : period_, period_};
     Known& known = all[partition.id] = known_.try_emplace(partition.id, fresh).first->second;
     known.load = static_cast<uint32_t>(MillionthsOf(&known.ns, partition.ns, ms));
     if (known.load > kIdlePartition || !partition.leads) known.idle_since = period_;
-    if (partition.core < cores_.size()) cores_[partition.core].load += known.load;
+    loads[partition.core] += known.load;
   }
   known_ = std::move(all);
+  cores_.resize(now.cores);
+  for (const auto [core, load] : std::views::zip(cores_, loads)) {
+    core = {.load = load, .is_busy = load > kBusyCore && core.load > kBecomingBusy};
+  }
+}
+
+bool ShapePolicy::HasRested(uint32_t id, uint64_t periods) const {
+  const uint64_t since = known_.at(id).since;
+  return since == 0 || period_ >= since + periods;
 }
 
 std::optional<Wish> ShapePolicy::EndPeriod(const NodeFigures& now) {
@@ -131,7 +136,7 @@ std::optional<Wish> ShapePolicy::EndPeriod(const NodeFigures& now) {
         {Wish::Kind::kSplit, one.number, one.halving_slot, "it has more than partition-max-bytes"});
   }
   for (uint32_t core = 0; core < cores_.size(); ++core) {
-    if (cores_[core].busy_periods < kBusyPeriods) continue;
+    if (!cores_[core].is_busy) continue;
     std::optional<Wish> wish = Relieve(now, core);
     if (!wish.has_value()) continue;
     if (wish->kind == Wish::Kind::kTell) return wish;  // it comes only once
@@ -156,7 +161,7 @@ std::optional<Wish> ShapePolicy::Relieve(const NodeFigures& now, uint32_t core) 
     const uint64_t load = LoadOf(one.id);
     if (hottest == nullptr || load > LoadOf(hottest->id)) hottest = &one;
     const uint64_t after = std::max(hot - load, cold + load);
-    if (one.slots.first == 0 || period_ < known_.at(one.id).rests_until || after >= least) continue;
+    if (one.slots.first == 0 || !HasRested(one.id, kRestPeriods) || after >= least) continue;
     least = after;
     movable = &one;
   }
@@ -176,7 +181,7 @@ std::optional<Wish> ShapePolicy::Relieve(const NodeFigures& now, uint32_t core) 
   // Requests over several slots would become transactions over partitions.
   const bool helps = (has_room || now.partitions.size() < now.nodes) &&
                      heat.over_slots <= kMostOverSlots && heat.middle_slot > hottest->slots.first;
-  if (!helps || period_ < known.rests_until) return std::nullopt;
+  if (!helps || !HasRested(hottest->id, kBusyPeriods)) return std::nullopt;
   return Wish{Wish::Kind::kSplit, hottest->number, heat.middle_slot, why};
 }
 

@@ -29,15 +29,9 @@ struct PartitionFigures {
   bool was_moved = false;  // see Plans::MovedMs
 };
 
-// Totals since the start of a core's thread.
-struct CoreTimes {
-  uint64_t turn_ns = 0;      // at work, or waiting for another holder of its core lock
-  uint64_t runnable_ns = 0;  // running, or waiting for a processor
-};
-
 struct NodeFigures {
-  int64_t at_ms = 0;                         // monotonic
-  std::vector<CoreTimes> cores;              // the cores that may get partitions
+  int64_t at_ms = 0;  // monotonic
+  uint32_t cores = 1;
   std::vector<PartitionFigures> partitions;  // all, in the order of their slots
   size_t least_partitions = 1;               // no merge goes below this number
   size_t nodes = 1;
@@ -66,8 +60,8 @@ class ShapePolicy {
   };
 
   // In periods.
-  static constexpr uint64_t kBusyPeriods = 3;
-  static constexpr uint64_t kRestPeriods = 60;
+  static constexpr uint64_t kBusyPeriods = 2;   // also the age at which a partition may be split
+  static constexpr uint64_t kRestPeriods = 60;  // and that at which it may move to another core
   static constexpr uint64_t kIdlePeriods = 360;
 
   std::optional<Wish> EndPeriod(const NodeFigures& now);
@@ -76,19 +70,19 @@ class ShapePolicy {
 
  private:
   struct Known {
-    uint64_t rests_until = 0;  // the first period in which it may change again
+    uint64_t since = 0;  // the period in which it was made; 0: it was there at the start
     uint64_t idle_since = 0;
     uint64_t ns = 0;
     uint32_t load = 0;
     std::optional<uint16_t> told_slot = {};
   };
   struct Core {
-    CoreTimes times;
-    uint64_t busy_periods = 0;
     uint64_t load = 0;  // the sum of its partitions' loads
+    bool is_busy = false;
   };
 
   void Note(const NodeFigures& now);
+  bool HasRested(uint32_t id, uint64_t periods) const;
   std::optional<Wish> Relieve(const NodeFigures& now, uint32_t core);
   std::optional<Wish> FindMerge(const NodeFigures& now) const;
 

@@ -143,14 +143,7 @@ void Client::GateOpened() {
   MarkDirty();
 }
 
-bool Client::TakeFollowerSlot(uint64_t slot) {
-  if (!Take(&follower_slots, slot)) return false;
-  if (follower_slots.empty() && std::exchange(waits_for_others, false)) core->ResumeLater(this);
-  return true;
-}
-
 void Client::ReplyArrived(uint64_t slot, std::string_view bytes) {
-  if (!follower_slots.empty()) TakeFollowerSlot(slot);
   const bool had_pending = replies.pending_requests() > 0;
   late_reply_bytes = std::max(bytes.size(), late_reply_bytes - late_reply_bytes / 8);
   std::string refusal;

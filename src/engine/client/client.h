@@ -12,6 +12,7 @@
 
 #include "access/acl_table.h"
 #include "engine/client/client_wait.h"
+#include "engine/client/copy_permit.h"
 #include "engine/client/field_sets.h"
 #include "engine/client/open_requests.h"
 #include "engine/client/reply_queue.h"
@@ -60,7 +61,40 @@ class HistoryReads {
   virtual size_t feeds() const = 0;
 };
 
-class Client {
+// What a client has set or done that no core knows of, so that it can take all of it to another
+// one.
+struct ClientProfile {
+  std::string address;        // "127.0.0.1:51234"
+  std::string local_address;  // "127.0.0.1:6379"
+  bool by_http = false;       // it is a program at the HTTP port; so is its local address
+  uint32_t db = 0;
+  int protocol = 2;
+  std::string name;      // CLIENT SETNAME
+  std::string lib_name;  // CLIENT SETINFO
+  std::string lib_version;
+  LibraryKind library = LibraryKind::kOther;  // what lib_name says
+  bool no_evict = false;
+  bool no_touch = false;
+  bool readonly = false;       // READONLY: it prefers this node's copy, even if that lags
+  bool asked_masters = false;  // SENTINEL MASTERS
+  bool asked_slots = false;    // CLUSTER SLOTS or SHARDS
+  ReplyMode reply_mode = ReplyMode::kOn;
+  std::unique_ptr<FieldSets> field_sets;  // null: none
+  std::unique_ptr<ReplicaState> replica;  // null: it is none
+  // A WATCH was refused for a passing reason. Redis knows none, so libraries don't look at the
+  // reply, and EXEC has to fail instead.
+  bool watch_failed = false;
+  // Those of its last write, transaction that writes, or script, a bit for each; for WAIT.
+  uint32_t written_databases = 0;
+
+  // ---- Statistics.
+  int64_t created_ms = 0;           // monotonic
+  int64_t last_interaction_ms = 0;  // monotonic
+  uint64_t commands = 0;
+  const Command* last_command = nullptr;
+};
+
+class Client : public ClientProfile {
  public:
   explicit Client(Core* the_core, uint64_t the_id) : core(the_core), id(the_id) {}
   Client(const Client&) = delete;
@@ -68,38 +102,23 @@ class Client {
   virtual ~Client() = default;
 
   Core* const core;
-  const uint64_t id;          // unique in the process, increasing
-  std::string address;        // "127.0.0.1:51234"
-  std::string local_address;  // "127.0.0.1:6379"
+  const uint64_t id;  // unique in the process, increasing
   int fd = -1;
   bool encrypted = false;  // it speaks TLS
-  bool by_http = false;    // it is a program at the HTTP port; so is its local address
 
-  // ---- What the connection has set.
-  uint32_t db = 0;
-  int protocol = 2;
+  // ---- What the connection has set, and its core knows of.
   bool authenticated = false;
   // The user that it has logged in as; null: an InternalClient, which may do everything. Changed by
   // AccessControl only, as is `unrestricted`.
   AclUserPtr user;
   bool unrestricted = true;  // it has logged in, if it must, and its user may do everything
   std::string acts_for;      // of an InternalClient: the user that the audit log names
-  std::string name;          // CLIENT SETNAME
-  std::string lib_name;      // CLIENT SETINFO
-  std::string lib_version;
-  LibraryKind library = LibraryKind::kOther;  // what lib_name says
-  bool no_evict = false;
-  bool no_touch = false;
-  bool readonly = false;       // READONLY: this node may answer reads
-  bool asked_masters = false;  // SENTINEL MASTERS
-  bool asked_slots = false;    // CLUSTER SLOTS or SHARDS
   bool monitor = false;
+  bool gets_redirects = false;  // a client has named it in CLIENT TRACKING … REDIRECT
+  bool has_published = false;
   std::unique_ptr<Subscriptions> subscriptions;  // null: none. Changed by PubSub only
   std::unique_ptr<ClientTracking> tracking;      // null: off. Changed by Tracking only
-  ReplyMode reply_mode = ReplyMode::kOn;
-  std::unique_ptr<FieldSets> field_sets;  // null: none
-  std::unique_ptr<ReplicaState> replica;  // null: it is none
-  std::unique_ptr<HistoryReads> history;  // null: it has read none
+  std::unique_ptr<HistoryReads> history;         // null: it has read none
   bool has_feeds() const { return history != nullptr && history->feeds() > 0; }
   bool is_fed() const { return replica != nullptr && replica->fed; }
   // It gets what others do, and asks for nothing.
@@ -116,10 +135,7 @@ class Client {
   // The database of the next request, which may be queued.
   uint32_t next_db() const { return queued.empty() ? db : DatabaseAfter(queued.back()); }
   std::vector<WatchedKey> watched;  // added to by AddWatched only
-  // A WATCH was refused for a passing reason. Redis knows none, so libraries don't look at the
-  // reply, and EXEC has to fail instead.
-  bool watch_failed = false;
-  size_t watched_bytes = 0;  // of these, if there are any; see memory_bytes
+  size_t watched_bytes = 0;         // of these, if there are any; see memory_bytes
   void AddWatched(WatchedKey key) {
     // The partition keeps the name as well.
     constexpr size_t kAround = sizeof(WatchedKey) + 64;
@@ -173,8 +189,6 @@ class Client {
   bool counts_as_blocked = true;  // in INFO; false if it waits for a client that is counted
 
   // ---- State.
-  // Those of its last write, transaction that writes, or script, a bit for each; for WAIT.
-  uint32_t written_databases = 0;
   const Once* once = nullptr;  // while a request that may come again is dispatched
   // Its place among those that CLIENT PAUSE holds; 0 = it isn't held. Changed by Core only.
   uint64_t pause_ticket = 0;
@@ -192,18 +206,16 @@ class Client {
   // Ends that wait if they are; before its replies are written.
   void NoticeSettled();
 
-  // ---- Statistics.
-  int64_t created_ms = 0;           // monotonic
-  int64_t last_interaction_ms = 0;  // monotonic
-  uint64_t commands = 0;
-  const Command* last_command = nullptr;
+  // ---- Requests that stay in its input for a while.
+  CopyPermit copy_permit;
+  bool reads_copy = false;  // the request that is being run may use that
+  // The bytes at the front of the input that a bundle has answered (dispatch/bundles.h).
+  size_t answered_bytes = 0;
+  uint64_t bundles_from = 0;  // it gets no bundle while `commands` is less
 
   // ---- Replies that come later; for Core and Dispatcher.
   // The reply of a reserved slot is here; empty when it is muted by CLIENT REPLY.
   void ReplyArrived(uint64_t slot, std::string_view bytes);
-  // A follower's read (follower_slots) has been answered, or given back. False when the slot isn't
-  // one of those.
-  bool TakeFollowerSlot(uint64_t slot);
   // A reply that a gate held back may leave.
   void GateOpened();
   // Has Flush called when the turn ends.
@@ -211,11 +223,10 @@ class Client {
   // The same when the first of the replies that are left may leave. It may be so already: whatever
   // ran since the last ones were taken may have opened its gate.
   void FlushWhenOpen();
-  bool dirty = false;                    // in the core's list of clients to flush
-  bool wake_registered = false;          // a partition will call GateOpened
-  std::vector<uint64_t> muted_slots;     // reserved while CLIENT REPLY was off
-  std::weak_ptr<void> changes_in_turn;   // see commands::Deferred::InTurn
-  std::vector<uint64_t> follower_slots;  // of reads that this node is to answer as a follower
+  bool dirty = false;                   // in the core's list of clients to flush
+  bool wake_registered = false;         // a partition will call GateOpened
+  std::vector<uint64_t> muted_slots;    // reserved while CLIENT REPLY was off
+  std::weak_ptr<void> changes_in_turn;  // see commands::Deferred::InTurn
   // Not 0: an operation is under way that stops others (Operation::StopsOthers), so requests have
   // to queue behind it as operations. It counts their bytes.
   size_t series_bytes = 0;
@@ -241,6 +252,9 @@ class Client {
   // Has core 0 serve the client, beginning with the request that is being dispatched. False: it
   // can't.
   virtual bool MoveToFirstCore() { return false; }
+  // The same with a core that has fewer clients that are tied to it (kTiesToCore), if any is
+  // needed.
+  virtual bool MoveBeforeTying() { return false; }
   // A reply was given up since it doesn't fit into the client's buffer.
   void CloseForReply();
   // Takes further requests from the input (after the last hold was released).

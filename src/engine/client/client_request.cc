@@ -159,14 +159,4 @@ bool GoOnOrHold(Client* client, Operation* operation) {
   return false;
 }
 
-void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read) {
-  if (!client->TakeFollowerSlot(read.address.slot)) return;
-  Operation::Description description = Describe(
-      *client, partition, {read.command, read.db, std::move(read.args)}, read.address.slot);
-  description.request.no_touch = read.caller.no_touch;
-  description.request.protocol = read.caller.protocol;
-  description.tracks_reads = false;  // done when the client asked
-  NewOperation(*client, std::move(description))->Start();
-}
-
 }  // namespace holdfast::engine

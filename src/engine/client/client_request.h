@@ -9,7 +9,6 @@
 #include "engine/client/client.h"
 #include "engine/core.h"
 #include "engine/route/operation.h"
-#include "partition/wait/blocking.h"
 #include "request/caller.h"
 #include "request/peer_request.h"
 
@@ -54,8 +53,6 @@ void HoldFor(Client* client, Operation* operation);
 // The same, unless the client's next requests may queue behind the operation. Returns true if they
 // may, so that the operation needs a place for its reply.
 bool GoOnOrHold(Client* client, Operation* operation);
-// Sends a read to the leader, since this node can't answer it as a follower.
-void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read);
 // See Operation::Description, for both. `command`: null for a transaction.
 bool IsPipelined(const Client& client);
 bool IsLoose(const Client& client, const Command* command);

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -9,7 +10,6 @@
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "request/errors.h"
-#include "resp/writer.h"
 
 namespace holdfast::engine {
 namespace {
@@ -17,12 +17,6 @@ namespace {
 // More is freed when no message waits.
 constexpr size_t kMostIdleTextBytes = size_t{4} << 10;
 constexpr size_t kMostIdleMessages = 64;
-
-std::string ReplyOfPublish(int64_t receivers) {
-  std::string reply;
-  resp::Writer(&reply).Integer(receivers);
-  return reply;
-}
 
 }  // namespace
 
@@ -48,13 +42,10 @@ void WaitingMessages::PublishDue(Client* client) {
   for (; !empty() && IsDue(client); ++next_) {
     const Message& message = messages_[next_];
     const ReplyAddress place{core->number(), client->id, message.slot};
-    const auto answer_later = [core, place]() -> PubSub::Done {
-      return [core, place](int64_t receivers) { core->Deliver(place, ReplyOfPublish(receivers)); };
-    };
+    const auto answer = [core, &place] { return core->pubsub().AnswerAt(place); };
     client->replies.Settle(place.slot);
-    const std::optional<int64_t> receivers =
-        core->pubsub().Publish(PublicationOf(message), answer_later);
-    if (receivers.has_value()) client->ReplyArrived(place.slot, ReplyOfPublish(*receivers));
+    const std::optional<int64_t> receivers = core->pubsub().Publish(PublicationOf(message), answer);
+    if (receivers.has_value()) answer()(*receivers);
   }
   if (!empty()) return;
   next_ = 0;
@@ -64,9 +55,18 @@ void WaitingMessages::PublishDue(Client* client) {
   if (messages_.capacity() > kMostIdleMessages) messages_.shrink_to_fit();
 }
 
+void WaitingMessages::CloseSubscribers(Core* core) const {
+  transport::Envelope lost{.kind = transport::Envelope::Kind::kLoss};
+  for (const Message& message : std::span(messages_).subspan(next_)) {
+    lost.loss.Add(message.is_sharded, PublicationOf(message).channel);
+  }
+  core->Publish(std::move(lost), /*age_ms=*/0);
+}
+
 void WaitingMessages::Bequeath(Client* client) {
   Core* const core = client->core;
-  if (empty() || core->draining()) return;
+  if (empty() || !core->loop().is_running()) return;
+  if (core->draining()) return CloseSubscribers(core);
   struct Estate {
     WaitingMessages left;
     size_t missing = 1;
@@ -74,7 +74,8 @@ void WaitingMessages::Bequeath(Client* client) {
   };
   const auto estate = std::make_shared<Estate>(std::exchange(*this, {}));
   const auto count = [core, estate] {
-    if (--estate->missing > 0 || estate->has_failed) return;
+    if (--estate->missing > 0) return;
+    if (estate->has_failed) return estate->left.CloseSubscribers(core);
     for (WaitingMessages& left = estate->left; !left.empty(); ++left.next_) {
       const auto ignore = []() -> PubSub::Done { return [](int64_t) {}; };
       (void)core->pubsub().Publish(left.PublicationOf(left.messages_[left.next_]), ignore);
@@ -85,8 +86,9 @@ void WaitingMessages::Bequeath(Client* client) {
   for (const uint32_t id : client->open.partitions.ids()) {
     if (!core->engine().map().Serves(id)) continue;
     ++estate->missing;
-    core->forwarding().Ask(id, kFence, [core, estate, count](const PeerReply& reply) {
-      estate->has_failed |= !reply.error.empty() && reply.error != kReshaped;
+    core->forwarding().Ask(id, kFence, [core, estate, count](PeerReply reply) {
+      const bool is_sealed = reply.error == kReshaped;
+      estate->has_failed |= !is_sealed && reply.TakeBytes().starts_with('-');
       core->Post(core->number(), count);
     });
   }

@@ -15,6 +15,7 @@
 namespace holdfast::engine {
 
 class Client;
+class Core;
 
 class WaitingMessages {
  public:
@@ -30,7 +31,8 @@ class WaitingMessages {
   bool IsDue(Client* client) const;
   // Publishes all for which that holds, and answers them. Not inside a partition's Execute.
   void PublishDue(Client* client);
-  // The client is gone. They leave when its partitions have committed what they have.
+  // The client is gone. They leave when its partitions have committed what they have. If
+  // that can't be found out, their subscribers are closed.
   void Bequeath(Client* client);
 
  private:
@@ -45,6 +47,7 @@ class WaitingMessages {
   };
 
   transport::Publication PublicationOf(const Message& message) const;
+  void CloseSubscribers(Core* core) const;
 
   std::vector<Message> messages_;
   size_t next_ = 0;

@@ -35,12 +35,17 @@ class MessageLedger {
     return has_gap ? Verdict::kAfterGap : Verdict::kNew;
   }
 
+  bool HasAnyOf(uint32_t partition) const {
+    const std::lock_guard lock(mutex_);
+    return partitions_.contains(partition);
+  }
+
  private:
   static constexpr size_t kMostTerms = 64;  // of a partition
   // LogPlace::last, by term and LogPlace::of_events.
   using Terms = std::map<std::pair<uint64_t, bool>, uint64_t>;
 
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   std::map<uint32_t, Terms> partitions_;  // guarded by mutex_
 };
 

@@ -327,6 +327,10 @@ std::optional<int64_t> PubSub::Publish(const Publication& publication,
 
 void PubSub::PublishOfPartition(Envelope envelope, int64_t age_ms) {
   const bool is_progress = envelope.kind == Envelope::Kind::kProgress;
+  // A snapshot hides no messages of a partition that has never published any.
+  const bool is_for_snapshot = envelope.place.is_repeated && envelope.place.term == 0;
+  const MessageLedger& ledger = core_->engine().core(0).pubsub().ledger_;
+  if (is_for_snapshot && !ledger.HasAnyOf(envelope.place.partition)) return;
   // First, since a subscriber may be written to at once, and that is behind other nodes.
   if (core_->transport() != nullptr) links_.Send(envelope, age_ms);
   Open(envelope, core_->clock().MonotonicMs() - age_ms);
@@ -517,8 +521,12 @@ void PubSub::PublishBehind(Partition* partition, const Gate& gate, const Publica
       gate, std::make_unique<HeldPublication>(this, publication, std::move(done), std::move(lost)));
 }
 
-void PubSub::PublishWhenCommitted(ExecContext* context, const Publication& publication) {
-  context->PublishWhenCommitted(publication);
+PubSub::Done PubSub::AnswerAt(const ReplyAddress& place) const {
+  return [core = core_, place](int64_t receivers) {
+    std::string reply;
+    resp::Writer(&reply).Integer(receivers);
+    core->Deliver(place, std::move(reply));
+  };
 }
 
 }  // namespace holdfast::engine

@@ -73,7 +73,7 @@ class PubSub {
   void UnsubscribeAll(Client* client);
 
   // ---- Publishing. Not from inside a partition's Execute, which is writing a reply into a
-  // client's queue then: a command on keys uses PublishWhenCommitted.
+  // client's queue then: a command on keys uses ExecContext::PublishWhenCommitted.
 
   // Returns the number of receivers on this node, if no other core has to be asked and no node
   // lags. Otherwise `wait` is called, and what it returns gets the number later, on this core.
@@ -82,8 +82,8 @@ class PubSub {
   // be, nothing is published and `lost` is called (see GateWaiter::OnGateLost).
   void PublishBehind(Partition* partition, const Gate& gate, const Publication& publication,
                      Done done, absl::AnyInvocable<void(bool proposed)> lost);
-  // For a command on keys of this core: publishes when what it has done is committed.
-  static void PublishWhenCommitted(ExecContext* context, const Publication& publication);
+  // Answers a PUBLISH of a client of this core.
+  Done AnswerAt(const ReplyAddress& place) const;
   // See PartitionHost::Publish.
   void PublishOfPartition(transport::Envelope envelope, int64_t age_ms);
   // An event of a key that is committed, as messages on the channels that the configuration names.

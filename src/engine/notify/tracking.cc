@@ -484,6 +484,8 @@ void Tracking::Distribute() {
       engine->core(i).Post(
           home, [engine, home, bytes] { engine->core(home).tracking().in_flight_bytes_ -= bytes; });
     });
+    // Before the writer's reply goes to any core; see Session::OnData.
+    core_->SendNow(i);
   }
 }
 

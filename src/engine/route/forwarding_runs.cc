@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/protocol.h"
 #include "engine/route/forwarding.h"
 #include "partition/run_request.h"
 #include "request/errors.h"
@@ -27,7 +28,9 @@ Admission Admit(Partition& partition, const Origin& origin, const PeerRequest& r
   }
   const bool passes_script =
       request.type == PeerRequestType::kCommand && request.commands[0].command->has(kAllowBusy);
-  if (request.type == PeerRequestType::kUnwatch) return partition.Admit(origin, {}, false);
+  const bool is_declined = request.is_bundle && partition.declines_bundles();
+  if (request.type == PeerRequestType::kUnwatch || is_declined)
+    return partition.Admit(origin, {}, false);
   return partition.Admit(origin, requests, passes_script, request.watched);
 }
 
@@ -179,9 +182,17 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
   }
   request.is_confirmed = IsConfirmedBySender(*partition, request);
   if (request.is_confirmed) ++stats()->reads_without_round;
-  RunRequest(partition, request, origin, &owed_, [this, place = origin.place](PeerReply reply) {
+  auto answer = [this, place = origin.place,
+                 is_wide = TellsOfWideScript(request)](PeerReply reply) {
+    reply.is_wide = is_wide;
     SendOwedReply(place, std::move(reply));
-  });
+  };
+  RunRequest(partition, request, origin, &owed_, std::move(answer));
+}
+
+bool Forwarding::TellsOfWideScript(const PeerRequest& request) {
+  return host_->map().is_divided() && !request.IsMultiPartition() &&
+         host_->wide_scripts().HasAnyOf(request) && core_->AllRead(kProtocolWithOneOrder);
 }
 
 void Forwarding::SendOwedReply(const ReplyAddress& place, PeerReply&& reply) {
@@ -212,7 +223,9 @@ void Forwarding::RunSeries(uint32_t home, uint64_t caller, std::vector<PeerReque
   series.reserve(requests.size());
   for (PeerRequest& request : requests) {
     const ReplyAddress place{home, caller, request.id};
-    auto answer = [this, place](const Operation&, PeerReply reply) {
+    auto answer = [this, place, is_wide = TellsOfWideScript(request)](const Operation&,
+                                                                      PeerReply reply) {
+      reply.is_wide = is_wide;
       if (place.client != 0) return ReplyToPeer(place, std::move(reply));
       reply.id = place.slot;
       AtCore(place.core, [reply = std::move(reply)](Forwarding& sender) mutable {

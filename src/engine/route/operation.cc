@@ -289,11 +289,9 @@ void Operation::Attempt() {
   if (is_overtaken_ && !retry.may_have_run()) return Refuse(kOvertaken);
   if (WaitsForDoubt()) return;
   if (request.IsMultiPartition() || is_attempt_) return AttemptMultiPartition();
-  if (Previous() == nullptr) {
-    if (TakesOthersAlong()) return;
-  } else if (IsExclusive()) {
-    return;  // it stays queued, since it may use the partitions of the earlier ones
-  }
+  if (Previous() == nullptr && TakesOthersAlong()) return;
+  // It stays queued, since it may use the partitions of the earlier ones.
+  if (Previous() != nullptr && IsExclusive()) return;
   Submit();
 }
 
@@ -536,6 +534,7 @@ void Operation::Refuse(std::string_view why) {
 void Operation::Finish(PeerReply&& result) {
   if (is_answered()) return;
   retry.Correct(request, &result);
+  if (result.is_wide && !is_attempt_) host_.wide_scripts().AddAllOf(request);
   if (retry.may_have_run()) home_.txn_queue().NoteDoubt();
   if (is_attempt_ && pipeline_ != nullptr) NoteInSeries(result);
   if (is_ordered_ && !is_attempt_ && !result.error.empty()) {

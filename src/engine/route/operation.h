@@ -406,8 +406,6 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   Forwarding& home_;
   RouteHost& host_;
 
-  // Mind the padding: above 880 bytes, jemalloc takes 300 more instructions for each operation.
-
   // ---- See Description.
   Answer answer_;
   GatedAnswer answer_gated_;

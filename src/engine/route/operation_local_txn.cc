@@ -158,8 +158,10 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
                       .in_local_txn = request.IsMultiPartition(),
                       .began_ms = retry.began_ms()};
   for (Partition* const partition : partitions_) {
+    const bool is_declined = request.is_bundle && partition->declines_bundles();
     Admission admission =
-        partition->Admit(origin, requests, /*passes_script=*/false, request.watched);
+        partition->Admit(origin, is_declined ? std::span<const Request>() : requests,
+                         /*passes_script=*/false, request.watched);
     if (admission.waits() && may_wait) {
       const bool waits_for_run =
           admission.verdict == Admission::Verdict::kFiber && partition->runs().suspended();

@@ -218,6 +218,8 @@ void Operation::GoElsewhere() {
   const bool is_colocated =
       std::ranges::all_of(partition_ids_, [&](uint32_t id) { return leader_of(id) == leader; }) &&
       MayRunLocal();
+  // Without replies: its requests go one by one.
+  if (!is_colocated && request.is_bundle) return is_attempt_ ? GiveBack() : Finish(PeerReply());
   if (!is_colocated && IsLoneSearch()) {
     if (is_attempt_) return GiveBack();
     if (!AllHaveLeaders()) return WaitForLeaders();

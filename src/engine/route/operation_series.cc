@@ -38,7 +38,7 @@ const std::vector<uint16_t>& Operation::Slots() {
 }
 
 bool Operation::MayShare() {
-  if (blocks() || prepare_ != nullptr || most_members_ <= 1) return false;
+  if (blocks() || request.is_bundle || prepare_ != nullptr || most_members_ <= 1) return false;
   if (!request.IsMultiPartition()) {
     // Without a receipt, only the router's checks make a repetition safe.
     if (retry.kind().repeat_for_ms > 0 && !retry.kind().has_receipt) return false;

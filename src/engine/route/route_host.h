@@ -37,7 +37,7 @@ class RouteHost {
   virtual uint64_t author_node() const = 0;
   virtual bool in_cluster() const = 0;
   virtual uint32_t cores() const = 0;
-  virtual const WideScripts& wide_scripts() const = 0;
+  virtual WideScripts& wide_scripts() = 0;
   virtual bool has_caching_clients() const = 0;
   virtual uint32_t DatabasesInMemory() const = 0;
   virtual std::atomic<size_t>& held_bytes(uint32_t core) = 0;

@@ -192,9 +192,8 @@ uint32_t Repartitions::ChooseCore(const Shape& shape, const data::Share& share,
   const SlotMap& map = engine_->map();
   // By core: twentieths of its time, then partitions.
   constexpr uint32_t kTwentieth = 50'000;
-  std::vector<std::pair<uint64_t, uint32_t>> taken(engine_->client_cores());
+  std::vector<std::pair<uint64_t, uint32_t>> taken(engine_->cores());
   const auto count = [&taken](const SlotMap::Row& row) {
-    if (row.core >= taken.size()) return;
     taken[row.core].first += row.standing->load.load();
     ++taken[row.core].second;
   };
@@ -205,7 +204,7 @@ uint32_t Repartitions::ChooseCore(const Shape& shape, const data::Share& share,
   const SlotMap::Row* const old = origin == nullptr ? nullptr : map.Find(origin->parents[0].id);
   if (old != nullptr && old->slots.first == share.first) {
     if (origin->splits() || origin->merges()) return old->core;
-    if (old->core < taken.size()) taken[old->core].first = UINT64_MAX;
+    taken[old->core].first = UINT64_MAX;
   }
   return static_cast<uint32_t>(std::ranges::min_element(taken) - taken.begin());
 }

@@ -50,6 +50,7 @@ std::vector<Partition::ParentState> DealOut(const data::SealRecord& seal,
     own.is_leaders = std::ranges::all_of(parent_states, &Partition::ParentState::is_leaders);
     for (Partition::ParentState& parent_state : parent_states) {
       own.watches.TakeFrom(&parent_state.watches, seal.repartition.children[i].slots());
+      own.messages.append_range(std::exchange(parent_state.messages, {}));
     }
   }
   return dealt;

@@ -9,6 +9,7 @@ namespace holdfast::engine {
 struct NodeCounters {
   // Clients.
   std::atomic<int64_t> monitors{0};  // in MONITOR
+  std::atomic<size_t> cores_with_clients{0};
   std::atomic<int64_t> blocked_clients{0};
   std::atomic<int64_t> throttled_clients{0};     // that have taken more than their users may
   std::atomic<int64_t> tracking_clients{0};      // in CLIENT TRACKING

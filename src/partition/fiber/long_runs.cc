@@ -205,6 +205,18 @@ ExecResult LongRuns::Start(Task task, std::vector<std::string>* replies) {
   return result;
 }
 
+bool LongRuns::TryOnCopy(const Request& request, Caller caller, std::string* out) {
+  if (!idle() || partition_->keyspace_->has_cold()) return false;
+  caller.on_copy = true;
+  Make({.requests = {&request, 1}, .caller = caller, .begin = {}});
+  if (!RunFirstSlice()) EndFiber();
+  const std::unique_ptr<FiberRun> ended = End();
+  CHECK(!ended->outcome.wrote && ended->outcome.committed.empty());
+  if (!ended->end_reason.empty() || !ended->outcome.failure.empty()) return false;
+  out->append(ended->replies[0]);
+  return true;
+}
+
 std::unique_ptr<FiberRun> LongRuns::End() {
   std::unique_ptr<FiberRun> ended = std::exchange(run_, std::move(aside_));
   if (spare_ == nullptr) spare_ = std::move(ended->fiber);

@@ -102,6 +102,9 @@ class LongRuns {
   // The same for a transaction. `may_suspend`: nothing is suspended in any of its partitions.
   bool IsFor(std::span<const Request> requests, bool may_suspend) const;
   ExecResult Start(Task task, std::vector<std::string>* replies);
+  // Runs a script that only reads while another node leads. False, with nothing appended: it needs
+  // the leader, or more than one slice.
+  bool TryOnCopy(const Request& request, Caller caller, std::string* out);
   // A command that has asked for more time (ExecContext::NeedsTime).
   ExecResult RunLong(const Request& request, const Caller& caller, std::string* out);
   // The request that has just run has a failure: it is taken back, which takes a moment, as if it

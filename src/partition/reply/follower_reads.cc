@@ -6,59 +6,45 @@
 
 namespace holdfast::engine {
 
-void FollowerReads::Add(uint64_t round, FollowerRead read) {
+void FollowerReads::Add(uint64_t round, Patience patience, int64_t now_ms, Then then) {
   CHECK(!full() && (waiting_.empty() || round >= waiting_.back().round));
-  bytes_ += read.request.args.MemoryBytes();
-  waiting_.push_back({round, std::nullopt, std::move(read)});
+  const int64_t late_ms = patience == Patience::kBrief ? now_ms + kBriefRoundMs : INT64_MAX;
+  waiting_.push_back({round, patience, late_ms, std::move(then)});
 }
 
-void FollowerReads::Confirm(uint64_t round, uint64_t index) {
+void FollowerReads::Confirm(uint64_t round, uint64_t index, int64_t now_ms) {
   for (Waiting& waiting : waiting_) {
     if (waiting.round > round) return;
-    if (!waiting.index.has_value()) waiting.index = index;
+    if (waiting.index.has_value()) continue;
+    waiting.index = index;
+    waiting.late_ms = now_ms + (waiting.patience == Patience::kBrief ? kBriefLagMs : kMostLagMs);
   }
 }
 
-std::optional<FollowerRead> FollowerReads::TakeServable(uint64_t applied) {
-  if (waiting_.empty()) return std::nullopt;
+FollowerReads::Then FollowerReads::TakeServable(uint64_t applied) {
+  if (waiting_.empty()) return nullptr;
   Waiting& front = waiting_.front();
-  if (!front.index.has_value() || *front.index > applied) return std::nullopt;
-  std::optional<FollowerRead> read = std::move(front.read);
-  bytes_ -= read->request.args.MemoryBytes();
+  if (!front.index.has_value() || *front.index > applied) return nullptr;
+  Then then = std::move(front.then);
   waiting_.pop_front();
-  return read;
+  return then;
 }
 
-std::vector<BlockedRequest> FollowerReads::TakeAllOf(const ReplyAddress& client) {
-  std::vector<BlockedRequest> taken;
-  std::deque<Waiting> kept;
+std::vector<FollowerReads::Then> FollowerReads::TakeLate(Patience patience, int64_t now_ms) {
+  std::vector<Then> taken;
   for (Waiting& waiting : waiting_) {
-    BlockedRequest& request = waiting.read.request;
-    const ReplyAddress& address = request.address;
-    if (!waiting.read.then && address.core == client.core && address.client == client.client) {
-      bytes_ -= request.args.MemoryBytes();
-      taken.push_back(std::move(request));
-    } else {
-      kept.push_back(std::move(waiting));
-    }
+    if (waiting.patience != patience || now_ms < waiting.late_ms) continue;
+    if (waiting.index.has_value()) missed_[static_cast<size_t>(patience)] = *waiting.index;
+    taken.push_back(std::exchange(waiting.then, nullptr));
   }
-  waiting_.swap(kept);
+  std::erase_if(waiting_, [](const Waiting& waiting) { return waiting.then == nullptr; });
   return taken;
 }
 
-std::vector<FollowerRead> FollowerReads::TakeLate(int64_t since_ms) {
-  if (waiting_.empty()) return {};
-  const Waiting& first = waiting_.front();
-  if (!first.index.has_value() || first.read.request.began_ms >= since_ms) return {};
-  missed_ = *first.index;
-  return TakeAll();
-}
-
-std::vector<FollowerRead> FollowerReads::TakeAll() {
-  std::vector<FollowerRead> taken;
-  for (Waiting& waiting : waiting_) taken.push_back(std::move(waiting.read));
+std::vector<FollowerReads::Then> FollowerReads::TakeAll() {
+  std::vector<Then> taken;
+  for (Waiting& waiting : waiting_) taken.push_back(std::move(waiting.then));
   waiting_.clear();
-  bytes_ = 0;
   return taken;
 }
 

@@ -30,7 +30,7 @@ class RemoteReply final : public GateWaiter {
     BlockedRequest request;
     request.address = address_;
     request.args = std::move(args_);
-    partition_->host()->Requeue(partition_, std::move(request));
+    partition_->host()->Requeue(std::move(request));
   }
   void OnGateLost(bool proposed) override {
     const std::string error(LostReply(is_write_, proposed));

@@ -76,14 +76,27 @@ void LoggedMessages::NoteEventsTold(uint64_t index) {
   host_->Publish({.kind = Envelope::Kind::kProgress, .place = place}, /*age_ms=*/0);
 }
 
-void LoggedMessages::Repeat() {
-  last_number_ = 0;
+LoggedMessages::Recent LoggedMessages::TakeRecent() {
   kept_bytes_ = 0;
-  std::deque<Kept> all = std::exchange(kept_, {});
+  Recent all = std::exchange(kept_, {});
   if (last_change_.has_value()) all.push_back(std::move(*last_change_));
   last_change_.reset();
+  return all;
+}
+
+void LoggedMessages::Inherit(Recent recent) {
+  kept_ = std::move(recent);
+  kept_bytes_ = 0;
+  for (const Kept& kept : kept_) kept_bytes_ += kept.envelope.bytes();
+}
+
+void LoggedMessages::Repeat() {
+  last_number_ = 0;
   const int64_t now_ms = host_->clock().MonotonicMs();
-  for (Kept& kept : all) {
+  const bool has_lost_leader = !partition_->replica()->group().was_handed_over();
+  for (Kept& kept : TakeRecent()) {
+    const bool is_gap = kept.envelope.place.term == 0;
+    if (is_gap && !has_lost_leader) continue;
     kept.envelope.place.is_repeated = true;
     host_->Publish(std::move(kept.envelope), now_ms - kept.published_ms);
   }
@@ -115,6 +128,15 @@ void LoggedMessages::HearChange(uint64_t term, uint64_t index, uint64_t revision
       .partition = partition_->id(), .term = term, .of_events = true, .last = index};
   last_change_ = Kept{{.kind = Envelope::Kind::kLoss, .loss = {.key_events = true}, .place = place},
                       TimeOf(HybridLogicalClock::WallMsOf(revision))};
+}
+
+void LoggedMessages::NoteGap() {
+  if (!host_->AllRead(kProtocolWithOneOrder)) return;
+  Envelope gap{.kind = Envelope::Kind::kLoss,
+               .loss = {.everything = true},
+               .place = {.partition = partition_->id()}};
+  kept_bytes_ += gap.bytes();
+  kept_.push_back({std::move(gap), host_->clock().MonotonicMs()});
 }
 
 void LoggedMessages::Tick(int64_t now_ms) {

@@ -8,7 +8,8 @@
 //
 // Each has its place in the log, so a node drops what it has had (engine/notify/message_ledger.h).
 // Key events aren't logged, nor messages that are too long or have seen a database in memory. A
-// node that lacks those closes their subscribers.
+// node that lacks those closes their subscribers. If a leader is lost just after its successor got
+// a snapshot, all nodes do.
 //
 // A part of its partition, on that one's thread.
 #pragma once
@@ -41,6 +42,12 @@ class LoggedMessages {
   static constexpr size_t kMostKeptBytes = size_t{4} << 20;
   static constexpr int64_t kKeptMs = 30'000;
 
+  struct Kept {
+    transport::Envelope envelope;
+    int64_t published_ms = 0;  // monotonic; no earlier than the real time
+  };
+  using Recent = std::deque<Kept>;
+
   LoggedMessages(Partition* partition, PartitionHost* host, OpenBatch* batch);
 
   // ---- At the leader.
@@ -58,14 +65,15 @@ class LoggedMessages {
   void Hear(const data::Note& note);
   // An entry has changed keys, the last of them with this revision.
   void HearChange(uint64_t term, uint64_t index, uint64_t revision);
+  // A snapshot has replaced entries, whose messages this copy can't repeat.
+  void NoteGap();
   void Tick(int64_t now_ms);
+  // Takes out what a next leader would repeat.
+  Recent TakeRecent();
+  // The first child repeats that of its parents.
+  void Inherit(Recent recent);
 
  private:
-  struct Kept {
-    transport::Envelope envelope;
-    int64_t published_ms = 0;  // monotonic; no earlier than the real time
-  };
-
   // The monotonic time of something that a leader has logged at this time of day.
   int64_t TimeOf(int64_t wall_ms) const;
   void DropOldest();
@@ -78,7 +86,7 @@ class LoggedMessages {
   uint64_t last_number_ = 0;  // of the messages of this term
   uint64_t told_index_ = 0;   // see NoteEventsTold
 
-  std::deque<Kept> kept_;
+  Recent kept_;
   size_t kept_bytes_ = 0;
   std::optional<Kept> last_change_;
 };

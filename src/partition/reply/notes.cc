@@ -123,7 +123,7 @@ void Notes::Add(std::string_view note) {
 }
 
 void Notes::Keep(const data::Note& note, uint64_t index) {
-  if (note.kind == NoteKind::kRecalled || note.kind == NoteKind::kMessages) return;
+  if (note.kind == NoteKind::kRecalled) return;
   (note.is_asked_for ? asked_for_ : others_).Add(note, index);
 }
 

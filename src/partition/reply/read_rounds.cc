@@ -14,78 +14,35 @@ void ReadRounds::UseRound() {
   host_->NeedsTurnEnd(partition_);
 }
 
-void ReadRounds::ReadAsFollower(BlockedRequest request, bool confirm) {
-  request.began_ms = host_->clock().MonotonicMs();
-  const bool lags = confirm && follower_reads_.Lags(partition_->applied_index());
-  if (!partition_->follows() || !partition_->has_copy() || partition_->replica()->frozen() ||
-      follower_reads_.full() || lags) {
-    host_->Requeue(partition_, std::move(request));
-    return;
+void ReadRounds::Wait(Patience patience, FollowerReads::Then then) {
+  if (!partition_->follows() || partition_->replica()->frozen() || follower_reads_.full()) {
+    return then(false);
   }
-  if (!confirm) {
-    ServeAsFollower(std::move(request));
-    return;
-  }
-  follower_reads_.Add(open_round_, {std::move(request), nullptr});
+  follower_reads_.Add(open_round_, patience, host_->clock().MonotonicMs(), std::move(then));
   UseRound();
 }
 
+void ReadRounds::WhenCurrent(Patience patience, FollowerReads::Then then) {
+  const bool lags = follower_reads_.Lags(patience, partition_->applied_index());
+  if (lags || !partition_->CopyServes()) return then(false);
+  Wait(patience, std::move(then));
+}
+
 void ReadRounds::CatchUp(absl::AnyInvocable<void()> then) {
-  if (!partition_->follows() || partition_->replica()->frozen() || follower_reads_.full()) {
-    then();
-    return;
-  }
-  FollowerRead read{{}, std::move(then)};
-  read.request.began_ms = host_->clock().MonotonicMs();
-  follower_reads_.Add(open_round_, std::move(read));
-  UseRound();
+  Wait(Patience::kLong, [then = std::move(then)](bool) mutable { then(); });
 }
 
 void ReadRounds::ServeFollowerReads() {
   if (follower_reads_.empty() || !partition_->follows()) return;
-  while (std::optional<FollowerRead> read =
-             follower_reads_.TakeServable(partition_->applied_index())) {
-    if (read->then) {
-      read->then();
-    } else {
-      ServeAsFollower(std::move(read->request));
-    }
+  while (FollowerReads::Then then = follower_reads_.TakeServable(partition_->applied_index())) {
+    then(true);
   }
-}
-
-bool ReadRounds::CopyServes(uint32_t db) const {
-  // Whether the copy of a Redis is whole is asked where all requests are admitted.
-  const data::Keyspace& keyspace = partition_->keyspace();
-  return partition_->has_copy() && !partition_->is_sealed() && !keyspace.has_source() &&
-         !keyspace.map().IsInMemory(db);
-}
-
-bool ReadRounds::ReadPart(const Request& request, const Caller& caller, std::string* out) {
-  return partition_->follows() && !partition_->replica()->frozen() && CopyServes(request.db) &&
-         copy_.read(request, caller, host_->clock().MonotonicNs(), out);
-}
-
-void ReadRounds::ServeAsFollower(BlockedRequest request) {
-  if (CopyServes(request.db) && copy_.answer(&request)) {
-    ++host_->stats()->follower_reads;
-    return;
-  }
-  // The client's later reads go to the leader as well, behind this one.
-  std::vector<BlockedRequest> later = follower_reads_.TakeAllOf(request.address);
-  host_->Requeue(partition_, std::move(request));
-  for (BlockedRequest& other : later) host_->Requeue(partition_, std::move(other));
 }
 
 void ReadRounds::GiveReadsBack() {
   // Replies wait for a round as well: Tick begins another one.
   round_refused_ |= partition_->waiting() > 0;
-  for (FollowerRead& read : follower_reads_.TakeAll()) {
-    if (read.then) {
-      read.then();
-    } else {
-      host_->Requeue(partition_, std::move(read.request));
-    }
-  }
+  for (FollowerReads::Then& then : follower_reads_.TakeAll()) then(false);
 }
 
 void ReadRounds::BeginRound() {
@@ -106,15 +63,19 @@ bool ReadRounds::TakeAnswer(const raft::ReadAnswer& answer) {
   }
   confirmed_round_ = std::max(confirmed_round_, answer.round);
   confirmed_index_ = std::max(confirmed_index_, answer.index);
-  follower_reads_.Confirm(answer.round, answer.index);
+  if (follower_reads_.empty()) return true;
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  follower_reads_.Confirm(answer.round, answer.index, now_ms);
+  const bool lacks_entries = answer.index > partition_->applied_index();
+  if (lacks_entries) host_->TickAt(now_ms + FollowerReads::kBriefLagMs);
   return true;
 }
 
 void ReadRounds::Tick(int64_t now_ms) {
-  std::vector<FollowerRead> late = follower_reads_.TakeLate(now_ms - FollowerReads::kMostLagMs);
-  if (!late.empty()) host_->FellBehind();
-  for (FollowerRead& read : late) {
-    read.then ? read.then() : host_->Requeue(partition_, std::move(read.request));
+  for (const Patience patience : {Patience::kBrief, Patience::kLong}) {
+    std::vector<FollowerReads::Then> late = follower_reads_.TakeLate(patience, now_ms);
+    if (patience == Patience::kLong && !late.empty()) host_->FellBehind();
+    for (FollowerReads::Then& then : late) then(false);
   }
   if (std::exchange(round_refused_, false)) UseRound();
   progress_.Tick(now_ms);

@@ -11,12 +11,9 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
-#include <string>
-#include <utility>
 
 #include "partition/reply/copy_progress.h"
 #include "partition/reply/follower_reads.h"
-#include "partition/wait/blocking.h"
 #include "raft/types.h"
 
 namespace holdfast::engine {
@@ -26,22 +23,8 @@ class PartitionHost;
 
 class ReadRounds {
  public:
-  // The two ways to run a read on the follower's copy. Both return false if only the leader can
-  // answer.
-  struct CopyReader {
-    // Appends the reply to `out`.
-    absl::AnyInvocable<bool(const Request&, const Caller&, int64_t begin_ns, std::string* out)>
-        read;
-    // Delivers the reply to the request's address, and counts the command.
-    absl::AnyInvocable<bool(BlockedRequest*)> answer;
-  };
-
-  ReadRounds(Partition* partition, PartitionHost* host, uint64_t first_round, CopyReader copy)
-      : partition_(partition),
-        host_(host),
-        copy_(std::move(copy)),
-        open_round_(first_round),
-        progress_(partition) {}
+  ReadRounds(Partition* partition, PartitionHost* host, uint64_t first_round)
+      : partition_(partition), host_(host), open_round_(first_round), progress_(partition) {}
 
   // The round that this turn's reads wait for, and the last one that is confirmed.
   uint64_t open_round() const { return open_round_; }
@@ -61,29 +44,24 @@ class ReadRounds {
   void Forget() { round_used_ = round_refused_ = false; }
 
   // ---- While another node leads.
-  // A read for a client that lets this node answer. The reply goes to the request's address, or the
-  // request goes back by PartitionHost::GiveBack. With `confirm` it is as linearizable as a
-  // leader's; without, it may be behind by any time.
-  void ReadAsFollower(BlockedRequest request, bool confirm);
-  // Appends what the copy answers now to one part of a read over several partitions. False: only
-  // the leader can answer.
-  [[nodiscard]] bool ReadPart(const Request& request, const Caller& caller, std::string* out);
+  // Calls `then` when the copy has everything that the group had committed before the call, so that
+  // Partition::ReadCopy is linearizable for requests that had arrived by then; or when that takes
+  // too long. May be at once. REQUIRES: `then` doesn't call the partition.
+  void WhenCurrent(Patience patience, FollowerReads::Then then);
   const CopyProgress& progress() const { return progress_; }
   // Calls `then` when the partition's listeners have heard everything that the group had committed
   // before the call, or when this node can't find that out. May be at once. REQUIRES: `then`
   // doesn't call the partition.
   void CatchUp(absl::AnyInvocable<void()> then);
-  // Answers those for which memory is far enough.
+  // Calls those for which memory is far enough.
   void ServeFollowerReads();
   void GiveReadsBack();
 
  private:
-  bool CopyServes(uint32_t db) const;
-  void ServeAsFollower(BlockedRequest request);
+  void Wait(Patience patience, FollowerReads::Then then);
 
   Partition* const partition_;
   PartitionHost* const host_;
-  CopyReader copy_;
   uint64_t open_round_;
   uint64_t confirmed_round_ = 0;
   uint64_t confirmed_index_ = 0;

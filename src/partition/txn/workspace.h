@@ -159,7 +159,7 @@ class Workspace final : public PartitionHost {
   void Deliver(const ReplyAddress&, std::string) override {}
   void WakeClient(uint64_t) override {}
   void GatesLost(Partition*) override {}
-  void Requeue(Partition*, BlockedRequest) override {}
+  void Requeue(BlockedRequest) override {}
   void StandingChanged(Partition*) override {}
   void Rebuild(Partition*, RebuildRequest) override {}
   void Persist(Partition*, data::PersistJob) override {}

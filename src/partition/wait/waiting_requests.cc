@@ -193,7 +193,7 @@ void WaitingRequests::GiveBlockedBack() {
       blocked_.Add(std::move(request));
       continue;
     }
-    host_->Requeue(partition_, std::move(request));
+    host_->Requeue(std::move(request));
   }
 }
 
@@ -203,7 +203,7 @@ void WaitingRequests::GiveBack(BlockedRequests::Test test) {
   };
   for (BlockedRequest& request : blocked_.TakeIf(is_wanted)) {
     LeftLine(request);
-    host_->Requeue(partition_, std::move(request));
+    host_->Requeue(std::move(request));
   }
   ServeReadyKeys();
 }
@@ -212,7 +212,7 @@ void WaitingRequests::Renew(const ReplyAddress& address) {
   std::optional<BlockedRequest> request = blocked_.Remove(address);
   if (!request.has_value()) return;
   LeftLine(*request);
-  host_->Requeue(partition_, std::move(*request));
+  host_->Requeue(std::move(*request));
   ServeReadyKeys();
 }
 

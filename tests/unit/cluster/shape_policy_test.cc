@@ -10,19 +10,18 @@ namespace {
 
 using WishKind = ShapePolicy::Wish::Kind;
 
-// A node whose cores are all busy, and whose slots are all asked for alike.
+// A node whose slots are all asked for alike.
 class EvenlyBusyNode {
  public:
   explicit EvenlyBusyNode(uint32_t cores) {
-    now.cores.resize(cores);
+    now.cores = cores;
     now.partitions.push_back({.slots = {0, kSlots - 1}, .leads = true});
   }
 
   std::optional<ShapePolicy::Wish> Pass(uint32_t hot_slot_percent = 0, uint32_t over_slots = 0) {
     now.at_ms += 10'000;
-    for (CoreTimes& core : now.cores) core.*busy += 9'000'000'000;
     for (PartitionFigures& one : now.partitions) {
-      one.ns += uint64_t{one.slots.size()} * 300'000;
+      one.ns += std::min<uint64_t>(uint64_t{one.slots.size()} * ns_a_slot, 10'000'000'000);
       one.heat.sampled = 1000;
       one.heat.middle_slot = static_cast<uint16_t>((one.slots.first + one.slots.last + 1) / 2);
       one.heat.of_hot_slot = one.heat.of_hot_key = hot_slot_percent;
@@ -44,21 +43,32 @@ class EvenlyBusyNode {
   }
 
   NodeFigures now;
-  uint64_t CoreTimes::*busy = &CoreTimes::turn_ns;
+  uint64_t ns_a_slot = 2'000'000;  // in a period; three cores' worth for all
 
  private:
   ShapePolicy policy_;
 };
 
-TEST_CASE("a busy partition is split until each core has one, within half an hour") {
+TEST_CASE("a sudden load splits a partition at the end of its first whole period") {
   EvenlyBusyNode node(4);
-  SUBCASE("its cores work") {}
-  SUBCASE("they wait for processors") { node.busy = &CoreTimes::runnable_ns; }
+  // Half of a core is no reason, however long it lasts.
+  node.ns_a_slot = 300'000;
+  for (int period = 0; period < 100; ++period) REQUIRE_FALSE(node.Pass().has_value());
+  node.ns_a_slot = 0;
+  REQUIRE_FALSE(node.Pass().has_value());
+  node.ns_a_slot = 120'000;  // the load begins at the end of this period
+  REQUIRE_FALSE(node.Pass().has_value());
+  node.ns_a_slot = 500'000;
+  CHECK(node.Pass().value().kind == WishKind::kSplit);
+}
+
+TEST_CASE("a busy partition is split until each core has one, within two minutes") {
+  EvenlyBusyNode node(4);
   for (int period = 1; period <= 1000; ++period) {
     const auto wish = node.Pass();
     if (!wish.has_value()) continue;
     REQUIRE(wish->kind == WishKind::kSplit);
-    REQUIRE((period >= 3 && period < 180));
+    REQUIRE((period >= 2 && period < 12));
     node.Split(*wish);
   }
   REQUIRE(node.now.partitions.size() == 4);
@@ -106,7 +116,6 @@ TEST_CASE("a split that is refused again and again keeps no other one waiting") 
 
 TEST_CASE("idle neighbours are merged, but not while one stays where it was put") {
   NodeFigures now;
-  now.cores.resize(1);
   now.max_bytes = 1000;
   now.partitions = {{0, 0, {0, 8191}, 0, true}, {1, 1, {8192, kSlots - 1}, 0, true}};
   now.partitions[1].was_moved = true;

@@ -229,7 +229,7 @@ class Bench final : public engine::PartitionHost {
   }
   void WakeClient(uint64_t) override {}
   void GatesLost(engine::Partition*) override {}
-  void Requeue(engine::Partition*, engine::BlockedRequest) override {}
+  void Requeue(engine::BlockedRequest) override {}
   void StandingChanged(engine::Partition*) override {}
   void Rebuild(engine::Partition*, engine::RebuildRequest request) override {
     rebuild_ = std::move(request);

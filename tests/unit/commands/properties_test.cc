@@ -83,6 +83,7 @@ TEST_CASE("the rows of each trait") {
       {kKeepsToItself,
        "asking client|caching client|reply client|setinfo client|setname discard himport|discard "
        "himport|discardall himport|prepare multi quit select unwatch"},
+      {kTiesToCore, "client|tracking psubscribe ssubscribe subscribe"},
       {kAboutCluster, "cluster|*"},
       {kCountsCopies, "cluster|wait wait waitaof"},
       {kMovesLeader, "cluster|transfer"},

@@ -36,12 +36,11 @@ enum RequestCase : unsigned {
   kOnce = 1u << 4,
   kStreamEnds = 1u << 5,
   kOwnThread = 1u << 6,
-  kSentReadonly = 1u << 7,
+  kPermit = 1u << 7,
   kBehindSeries = 1u << 8,
   kBehindRequest = 1u << 9,  // which may not have run
   kBehindReply = 1u << 10,   // whose request has run
-  kBehindFollowerRead = 1u << 11,
-  kSimple = 1u << 12,
+  kSimple = 1u << 11,
 };
 
 RequestFacts MakeRequest(const Command* command, unsigned with) {
@@ -55,11 +54,10 @@ RequestFacts MakeRequest(const Command* command, unsigned with) {
           .is_simple = has(kSimple),
           .needs_stream_ends = has(kStreamEnds),
           .needs_own_thread = has(kOwnThread),
-          .is_readonly = has(kSentReadonly),
+          .has_permit = has(kPermit),
           .turn = has(kBehindSeries) ? Turn::kQueues : Turn::kNow,
-          .open_replies = has(kBehindRequest | kBehindReply | kBehindFollowerRead),
-          .pending_requests = has(kBehindRequest | kBehindFollowerRead),
-          .follower_reads = has(kBehindFollowerRead)};
+          .open_replies = has(kBehindRequest | kBehindReply),
+          .pending_requests = has(kBehindRequest)};
 }
 
 // What differs from a node of an upgraded cluster that leads everything, on the client's core.
@@ -119,33 +117,33 @@ const WayRow kWayRows[] = {
     {&kXread, kPlain, kLeader, Way::kHere, Way::kRouted},
     {&kXread, kStreamEnds, kLeader, Way::kRouted},
     {&kXread, kStreamEnds, kOtherCore, Way::kRouted},
-    {&kGet, kSentReadonly, kBusyLane, Way::kRouted},
+    {&kGet, kPermit, kBusyLane, Way::kRouted},
 
     // Simple requests.
     {&kSet, kSimple, kLeader, Way::kTogether, Way::kRouted},
     {&kSet, kSimple | kBehindReply, kOtherCore, Way::kTogether, Way::kRouted},
     {&kSet, kSimple | kBehindRequest, kOtherCore, Way::kRouted},
     {&kSet, kSimple, kBusyLane, Way::kRouted},
-    {&kGet, kSimple | kSentReadonly, kFollower, Way::kFollowerRead},
+    {&kGet, kSimple | kPermit, kFollower, Way::kFollowerRead},
     {&kSearch, kSimple, kLeader, Way::kOwnSteps},
 
     // One partition, led by another node.
     {&kGet, kPlain, kFollower, Way::kRouted},
-    {&kGet, kSentReadonly, kFollower, Way::kFollowerRead},
-    {&kGet, kPlain, kFollower | kLocalReads | kOtherCore, Way::kFollowerRead},
-    {&kGet, kSentReadonly | kBehindFollowerRead, kFollower, Way::kFollowerRead},
-    {&kGet, kSentReadonly | kBehindReply, kFollower, Way::kRouted},
-    {&kGet, kSentReadonly, kNoCopy, Way::kRouted},
-    {&kGet, kSentReadonly | kPinned, kFollower | kOfMeta, Way::kRouted},
-    {&kSet, kSentReadonly, kFollower, Way::kRouted},
-    {&kXread, kSentReadonly, kFollower, Way::kRouted},
-    {&kLockinfo, kSentReadonly, kFollower, Way::kRouted},
-    {&kInternalRead, kSentReadonly, kFollower, Way::kRouted},
+    {&kGet, kPermit, kFollower, Way::kFollowerRead, Way::kRouted},
+    {&kEval, kPermit, kFollower | kOtherCore, Way::kFollowerRead, Way::kRouted},
+    {&kGet, kPermit, kNoCopy, Way::kRouted},
+    {&kGet, kPlain, kFollower | kLocalReads | kOtherCore, Way::kFollowerRead, Way::kRouted},
+    {&kGet, kBehindReply, kFollower | kLocalReads, Way::kRouted},
+    {&kGet, kPinned, kFollower | kLocalReads | kOfMeta, Way::kRouted},
+    {&kSet, kPlain, kFollower | kLocalReads, Way::kRouted},
+    {&kXread, kPlain, kFollower | kLocalReads, Way::kRouted},
+    {&kLockinfo, kPlain, kFollower | kLocalReads, Way::kRouted},
+    {&kInternalRead, kPlain, kFollower | kLocalReads, Way::kRouted},
     {&kSet, kPlain, kReplaced, Way::kRouted},
 
     // Keys in several partitions.
     {&kMget, kTwoKeys, kLeader, Way::kMultiPartition},
-    {&kMget, kTwoKeys | kSentReadonly, kFollower, Way::kMultiPartition},
+    {&kMget, kTwoKeys | kPermit, kFollower, Way::kMultiPartition},
     {&kMget, kTwoKeys, kFollower | kLocalReads, Way::kCopies, Way::kMultiPartition},
     {&kMget, kTwoKeys, kNoCopy | kLocalReads, Way::kMultiPartition},
     {&kMget, kTwoKeys | kBehindReply, kFollower | kLocalReads, Way::kMultiPartition},
@@ -167,7 +165,8 @@ const WayRow kWayRows[] = {
     // EXEC and WATCH.
     {kExec, kPlain, kLeader, Way::kHere, Way::kRouted},
     {kExec, kPlain, kOtherCore, Way::kLockedCore, Way::kRouted},
-    {kExec, kSentReadonly, kFollower | kLocalReads, Way::kRouted},
+    {kExec, kPlain, kFollower | kLocalReads, Way::kRouted},
+    {kExec, kPermit, kFollower, Way::kFollowerRead, Way::kRouted},
     {kExec, kTwoKeys, kFollower | kLocalReads, Way::kMultiPartition},
     {kExec, kAnyKey, kLeader, Way::kMultiPartition},
     {kExec, kPlain, kReplaced, Way::kMultiPartition},

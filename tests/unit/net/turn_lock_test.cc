@@ -46,5 +46,23 @@ TEST_CASE("who doesn't want to wait for long gives up, and leaves no trace") {
   lock.Unlock();
 }
 
+TEST_CASE("a thread that has waited for long gets the lock before those that are running") {
+  TurnLock lock;
+  lock.Lock();
+  bool has_come = false;  // guarded by `lock`
+  std::thread waiter([&] {
+    lock.Lock();
+    has_come = true;
+    lock.Unlock();
+  });
+  // Without the bound this thread could take it again for ever.
+  while (!has_come) {
+    if (lock.wanted()) lock.Yield();
+  }
+  CHECK_FALSE(lock.wanted());
+  lock.Unlock();
+  waiter.join();
+}
+
 }  // namespace
 }  // namespace holdfast::net
