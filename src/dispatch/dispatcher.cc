@@ -488,6 +488,7 @@ bool MayBeSimple(const Command& command) {
 std::optional<Dispatched> PrepareSimple(Client* client, LookAhead* ahead, std::string_view input,
                                         const resp::ParserLimits& limits) {
   if (client->copy_permit.is_asked()) return Dispatched::kTryLater;
+  if (client->series_bytes != 0) NoticeEndOfSeries(client);
   if (LeadsAllHere(*client->core) || !IsOrdinary(*client)) return std::nullopt;
   const CopyUse copy = AskForCopy(client, *ahead);
   if (copy == CopyUse::kWaits) return Dispatched::kTryLater;

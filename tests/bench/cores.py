@@ -15,8 +15,8 @@ def measure(server, test, clients, pipeline, requests):
 
 def cores(options):
     servers = {
-        "8 of 8": Server("holdfast", ("--partitions", "8", "--cores", "8")),
-        "1 of 8": Server("holdfast", ("--partitions", "1", "--cores", "8", "--rebalance", "no")),
+        "8 of 8": Server("holdfast", ("--partitions", "8", "--cores", "8", "--spread-clients", "yes")),
+        "1 of 8": Server("holdfast", ("--partitions", "1", "--cores", "8", "--rebalance", "no", "--spread-clients", "yes")),
         "1 of 1": Server("holdfast", ("--partitions", "1", "--cores", "1")),
         "redis": Server("redis"),
     }

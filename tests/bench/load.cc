@@ -3,9 +3,9 @@
 // behind the writes, counts errors instead of ending at the first, and knows the tail of latencies.
 //
 //   load --port N [--host H] [--clients 50] [--pipeline 1] [--seconds 5] [--requests N]
-//        [--command set|get|mixed|once|mset|publish|script] [--keys 100000] [--bytes 64]
-//        [--wait N] [--wait-ms 0] [--every S] [--nodes 1] [--hot PERCENT] [--hot-kind
-//        exec|list|script|once]
+//        [--command set|get|mixed|once|mset|mget|publish|script|multi|watch] [--keys 100000]
+//        [--bytes 64] [--wait N] [--wait-ms 0] [--every S] [--nodes 1]
+//        [--hot PERCENT] [--hot-kind exec|list|script|once]
 //
 // Ends after --seconds or, when that is sooner, after --requests operations. --wait N: `WAIT N
 // wait-ms` behind the last SET of each pipeline; it counts into the latency, not into the
@@ -16,8 +16,9 @@
 // fails for all of them. --nodes N: the clients take turns at N ports in a row. --hot: this share
 // of the operations is an EXEC on three small keys that all clients change. list: one of them is
 // the list `backlog`, which gets a push and a pop. script: EVAL in place of EXEC. once: that behind
-// ONCE. mset has ten keys. publish: every other operation is a PUBLISH behind a SET. script: EVAL
-// of a SET.
+// ONCE. mset and mget have ten keys. publish: every other operation is a PUBLISH behind a SET.
+// script: EVAL of a SET. multi: a transaction of two SETs. watch: WATCH and GET, and in a second
+// round trip a transaction that sets the key.
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
@@ -157,6 +158,7 @@ class Load {
     std::unique_ptr<redisReader, decltype(&redisReaderFree)> reader{nullptr, redisReaderFree};
     std::deque<Awaited> missing;
     int64_t sent_ns = 0;
+    std::string watched;
   };
 
   // False, with errno, when the server isn't there.
@@ -212,14 +214,37 @@ class Load {
     return id;
   }
 
-  void AppendMset(std::string* out) {
+  void AppendWithTenKeys(std::string* out, bool sets) {
     std::string keys[10];
-    std::vector<std::string_view> words{"MSET"};
+    std::vector<std::string_view> words{sets ? "MSET" : "MGET"};
     for (std::string& key : keys) {
       key = AnyKey();
-      words.insert(words.end(), {key, value_});
+      words.push_back(key);
+      if (sets) words.push_back(value_);
     }
     AppendAll(out, words);
+  }
+
+  void AppendTransaction(std::string* out, Connection* connection,
+                         std::initializer_list<std::string_view> keys) {
+    Append(out, {"MULTI"});
+    for (const std::string_view key : keys) Append(out, {"SET", key, value_});
+    Append(out, {"EXEC"});
+    connection->missing.insert(connection->missing.end(), keys.size() + 1, Awaited::kQueued);
+    connection->missing.push_back(Awaited::kOperation);
+  }
+
+  // The next half of such an operation. Returns whether it writes.
+  bool AppendWatching(std::string* out, Connection* connection) {
+    if (!connection->watched.empty()) {
+      AppendTransaction(out, connection, {std::exchange(connection->watched, {})});
+      return true;
+    }
+    connection->watched = AnyKey();
+    Append(out, {"WATCH", connection->watched});
+    Append(out, {"GET", connection->watched});
+    connection->missing.insert(connection->missing.end(), 2, Awaited::kQueued);
+    return false;
   }
 
   // Returns the number of replies before the operation's own.
@@ -254,12 +279,21 @@ class Load {
     bool wrote = false;
     connection->missing.clear();
     for (size_t i = 0; i < options_.pipeline; ++i) {
+      if (options_.command == "watch") {
+        wrote |= AppendWatching(&out, connection);
+        continue;
+      }
+      if (options_.command == "multi") {
+        AppendTransaction(&out, connection, {AnyKey(), AnyKey()});
+        wrote = true;
+        continue;
+      }
       const bool is_hot = rng_.Below(100) < options_.hot_percent;
       if (is_hot)
         connection->missing.insert(connection->missing.end(), AppendHot(&out), Awaited::kQueued);
       connection->missing.push_back(Awaited::kOperation);
       if (is_hot || options_.command == "mset") {
-        if (!is_hot) AppendMset(&out);
+        if (!is_hot) AppendWithTenKeys(&out, /*sets=*/true);
         wrote = true;
         continue;
       }
@@ -271,6 +305,8 @@ class Load {
         i % 2 == 0 ? Append(&out, {"SET", key, value_}) : Append(&out, {"PUBLISH", "changed", key});
       } else if (options_.command == "script") {
         Append(&out, {"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", key, value_});
+      } else if (options_.command == "mget") {
+        AppendWithTenKeys(&out, /*sets=*/false);
       } else if (once) {
         Append(&out, {"ONCE", NewId(), "SET", key, value_});
       } else if (set) {
@@ -278,7 +314,7 @@ class Load {
       } else {
         Append(&out, {"GET", key});
       }
-      wrote |= set;
+      wrote |= set || options_.command == "script";
     }
     if (options_.wait > 0 && wrote) {
       Append(&out, {"WAIT", std::to_string(options_.wait), std::to_string(options_.wait_ms)});
@@ -399,13 +435,13 @@ bool ParseOptions(int argc, char** argv, Options* options) {
       if (number == numbers.end() || !ParseUint64(value, number->second)) return false;
     }
   }
-  const std::string& command = options->command;
+  constexpr std::string_view kCommands[] = {"set",  "get",     "mixed",  "once",  "mset",
+                                            "mget", "publish", "script", "multi", "watch"};
   const std::string& kind = options->hot_kind;
   return options->port > 0 && options->nodes > 0 && options->port + options->nodes <= 65536 &&
          options->hot_percent <= 100 && options->clients > 0 && options->pipeline > 0 &&
          options->keys > 0 &&
-         (command == "set" || command == "get" || command == "mixed" || command == "once" ||
-          command == "mset" || command == "publish" || command == "script") &&
+         std::ranges::contains(kCommands, options->command) &&
          (kind == "exec" || kind == "list" || kind == "script" || kind == "once");
 }
 
@@ -417,10 +453,9 @@ int main(int argc, char** argv) {
   if (!holdfast::bench::ParseOptions(argc, argv, &options)) {
     std::fprintf(stderr,
                  "usage: load --port N [--host H] [--clients N] [--pipeline N] [--seconds S] "
-                 "[--requests N] [--command set|get|mixed|once|mset|publish|script] [--keys N] "
-                 "[--bytes N] [--wait N] "
-                 "[--wait-ms N] [--every S] [--nodes N] [--hot PERCENT] [--hot-kind "
-                 "exec|list|script|once]\n");
+                 "[--requests N] [--command NAME] [--keys N] [--bytes N] [--wait N] [--wait-ms N] "
+                 "[--every S] [--nodes N] [--hot PERCENT] [--hot-kind KIND]\n"
+                 "The head of tests/bench/load.cc explains them.\n");
     return 2;
   }
   holdfast::bench::Load(options).Run();

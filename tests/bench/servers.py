@@ -73,6 +73,13 @@ class Server:
         self._output = None  # of the process
 
     def start(self):
+        """Returns the seconds until it answers."""
+        began = time.monotonic()
+        self.launch()
+        self.wait_ready()
+        return time.monotonic() - began
+
+    def launch(self):
         if self.kind == "holdfast":
             command = [*self.program, "--port", str(self.port), "--dir", self.directory,
                        "--log-level", "warning"]
@@ -80,15 +87,17 @@ class Server:
             command = [*self.program, "--port", str(self.port), "--dir", self.directory.removeprefix(self.root),
                        "--appendonly", "yes", "--appendfsync", "always", "--save", "",
                        "--auto-aof-rewrite-percentage", "0", "--loglevel", "warning"]
-        began = time.monotonic()
         self._output = tempfile.TemporaryFile()
         self.process = subprocess.Popen(command + self.extra, stdout=self._output, stderr=subprocess.STDOUT)
+
+    def wait_ready(self):
+        began = time.monotonic()
         while time.monotonic() - began < START_DEADLINE_S:
             if self.process.poll() is not None:
                 raise SystemExit(f"{self.kind} ended with {self.process.returncode}\n{self._output_text()}")
             try:
                 if self.command(b"PING").startswith(b"+PONG"):
-                    return time.monotonic() - began
+                    return
             except OSError:
                 time.sleep(0.002)
         raise SystemExit(f"{self.kind} did not start in {START_DEADLINE_S} s")

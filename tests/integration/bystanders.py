@@ -25,6 +25,12 @@ def logs_replies(nodes: list[Server]) -> None:
             wait_for("the cluster has version 7", lambda c=c: int(c.info("raft")["cluster_version"]) >= 7)
 
 
+def has_one_order(server: Server) -> None:
+    """Returns when it knows that the cluster has the version for that, and for bundles."""
+    with server.client() as c:
+        wait_for("the cluster has version 8", lambda: int(c.info("raft")["cluster_version"]) >= 8)
+
+
 def lost_writes(*nodes: Server) -> dict[str, int]:
     """What became of those whose replies were lost, without what never happened."""
     counts: dict[str, int] = {}

@@ -47,8 +47,8 @@ def each_core_has_its_share_of_clients():
 
 
 @test
-def among_many_the_core_with_the_partition_has_fewer():
-    equal(clients_of_threads(server(cores=5), 17), [1, 4, 4, 4, 4])
+def by_default_clients_with_little_load_share_a_core():
+    equal(clients_of_threads(server(spread_clients="no"), 2 * CORES), [2 * CORES])
 
 
 @test

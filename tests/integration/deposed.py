@@ -8,7 +8,7 @@ import contextlib
 import socket
 import threading
 
-from bystanders import CALM, TWICE, lost_writes
+from bystanders import CALM, TWICE, has_one_order, lost_writes
 from distributed_loads import multi
 from harness import PATIENCE, SLOWNESS, Client, Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, node_id, paused, raft
@@ -141,6 +141,20 @@ def requests_that_the_log_lacks_run_again_in_their_order():
 @test
 def those_that_become_final_get_their_replies():
     check_all_kinds(elect_leader_again, "answered")
+
+
+@test
+def so_does_a_bundle():
+    for end_of_term in (replace_leader, elect_leader_again):
+        nodes = start()
+        has_one_order(nodes[0])
+        keys = [f"{{{key}}}own" for key in (NEAR, FAR)]
+        with nodes[0].client(timeout=10 * PATIENCE) as c:
+            with cut_off(nodes):
+                send(c, *(("INCR", key) for key in keys * 2))
+            end_of_term(nodes)
+            equal(c.read_n(4), [1, 1, 2, 2])
+            equal((c("MGET", *keys), c.info("stats")["bundled_requests"]), ([b"2", b"2"], "4"))
 
 
 @test

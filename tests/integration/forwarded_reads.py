@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A read that a voter forwards needs no round if that node and the leader are a majority.
 
-The simulation checks that a leader which was replaced gives no old value (tests/sim/failover.cc).
+Reads are forwarded here since the leader evicts by use, and has to know of them. The simulation checks that a leader
+which was replaced gives no old value (tests/sim/failover.cc).
 """
 
 # also under: tsan
@@ -11,10 +12,12 @@ from harness import Server, main, test
 from nodes import cluster, lead_all, others
 from placed import move, placed, stay
 
+OPTIONS = {"maxmemory_policy": "allkeys-lru", **CALM}
+
 
 def start(size: int) -> list[Server]:
     """The first one leads."""
-    nodes = cluster(size, partitions=1, cores=2, rebalance="no", **CALM)
+    nodes = cluster(size, partitions=1, cores=2, rebalance="no", **OPTIONS)
     logs_replies(nodes)
     lead_all(nodes[0], 1)
     return nodes
@@ -48,7 +51,7 @@ def two_of_four_dont():
 
 @test
 def nor_does_a_node_without_a_copy():
-    nodes = stay(placed(size=4, factor=3, partitions=1, even=False, **CALM))
+    nodes = stay(placed(size=4, factor=3, partitions=1, even=False, **OPTIONS))
     logs_replies(nodes)
     move(nodes, 0, others(nodes, nodes[3]))
     lead_all(nodes[0], 1)

@@ -54,14 +54,13 @@ def the_same_line_on_all_nodes():
 
 @test
 def machines_with_different_numbers_of_cores():
-    """Each would make another number of partitions for itself; all take that of the founder, or of the cluster."""
     nodes = founders()
     for cores, each in zip((2, 4, 3), nodes):
         each.launch(cores=cores)
     come_together(nodes)
     last = Server(cores=5, **{**nodes[0].options, "cluster_port": ports.take()})
     counts = [each.client().config("partitions") for each in (*nodes, last)]
-    assert len(set(counts)) == 1 and counts[0] in ("1", "3", "4"), counts
+    equal(counts, ["1"] * 4)
     with nodes[0].client() as a, last.client() as b:
         a("MSET", *[word for i in range(20) for word in (f"k{i}", i)])
         equal(b("MGET", *[f"k{i}" for i in range(20)]), [b"%d" % i for i in range(20)])

@@ -7,7 +7,7 @@ import concurrent.futures
 import contextlib
 import time
 
-from bystanders import CALM
+from bystanders import CALM, has_one_order
 from distributed_loads import multi
 from harness import PATIENCE, Client, Server, equal, long, main, test, wait_for
 from nodes import cluster, lead_all, leader_of, node_id, others, paused, raft
@@ -38,11 +38,6 @@ def is_closed(c: Client) -> None:
 
 def has_nothing_more(c: Client) -> None:
     equal(c("PING"), [b"pong", b""])
-
-
-def has_one_order(server: Server) -> None:
-    with server.client() as c:
-        wait_for("the cluster has its version", lambda: int(c.info("raft")["cluster_version"]) >= 8)
 
 
 def start(**options) -> list[Server]:

@@ -4,6 +4,7 @@
 # long tests: faults
 # also under: asan tsan
 
+import itertools
 import random
 import time
 
@@ -512,6 +513,27 @@ def large_ones_split_and_idle_ones_merge_by_themselves():
         c("FLUSHALL")
         c("CONFIG", "SET", "partition-max-bytes", "100mb")
         wait_for("it is one again", lambda: shape(server) == WHOLE, 100)
+
+
+@long
+@test(200)
+def partitions_that_nobody_has_configured_merge_when_they_are_idle():
+    kept, merged = (Server(partitions=3, rebalance_period=50) for _ in range(2))
+    del merged.options["partitions"]
+    merged.restart().client()("MSET", A, 1, D, 2)
+    wait_for("it is one", lambda: shape(merged) == WHOLE, 100)
+    equal(merged.client()("MGET", A, D), [b"1", b"2"])
+    equal(len(shape(kept)), 3)
+
+
+@test
+def a_partition_that_keeps_its_core_busy_is_split():
+    server = Server(cores=4, rebalance_period=200)
+    requests = [("EVAL", "for _ = 1, 50000 do end return redis.call('incr', KEYS[1])", 1, i) for i in range(500)]
+    rounds = itertools.count(1)
+    with server.client() as c, working(lambda: equal(c.pipeline(requests), [next(rounds)] * len(requests))):
+        wait_for("it is split", lambda: len(shape(server)) > 1)
+    assert "is busy" in server.log_text()
 
 
 @test

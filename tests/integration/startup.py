@@ -334,13 +334,14 @@ def partitions_of_a_new_directory():
         with server.client() as c:
             return int(c("CONFIG", "GET", "partitions")[1])
 
-    for cores, wanted in ((1, 1), (2, 1), (3, 3), (20, 16)):
-        server = Server(cores=cores)
-        equal(partitions(server), wanted, f"{cores} cores")
+    for cores in (1, 3, 20):
+        equal(partitions(Server(cores=cores)), 1, f"{cores} cores")
+    server = Server(cores=20, partitions=16)
+    del server.options["partitions"]
     server.restart(cores=1)
     equal(partitions(server), 16, "as the directory has them")
     # A node that joins has as many as the cluster.
-    small, large = node(cores=1), node(cores=4)
+    small, large = node(cores=1), node(cores=4, partitions=4)
     equal((partitions(node(small, cores=4)), partitions(node(large, cores=1))), (1, 4))
 
 

@@ -28,7 +28,7 @@ class SocketServer(Server):
 
 @test
 def clients_are_local_and_the_file_comes_and_goes():
-    server = SocketServer(unixsocketperm=770, cores=4)
+    server = SocketServer(unixsocketperm=770, cores=4, partitions=4)
     equal(server.path.stat().st_mode & 0o777, 0o770)
     clients = [server.client() for _ in range(8)]
     equal([c("INCR", "n") for c in clients], list(range(1, 9)))

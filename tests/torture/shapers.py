@@ -1,4 +1,4 @@
-"""Splits, merges and moves partitions to other cores all the time, and counts how often that is done."""
+"""Has partitions split, merged and moved to other cores all the time, and counts how often that is done."""
 
 import contextlib
 import random
@@ -8,6 +8,7 @@ from resp import Client, Closed, ReplyError
 from shapes import reshape
 
 PAUSE_S = 0.4
+BURN = "for _ = 1, 10000 do end"
 
 
 class Shapers:
@@ -23,9 +24,26 @@ class Shapers:
         while not self.stop.wait(PAUSE_S):
             host, port = self.random.choice(self.addresses)
             with contextlib.suppress(OSError, Closed, ReplyError), Client(port, host=host, resp=3, timeout=2) as c:
-                self.count += not isinstance(reshape(c, self.random), ReplyError)
+                self.change(c)
+
+    def change(self, c: Client) -> None:
+        self.count += not isinstance(reshape(c, self.random), ReplyError)
 
     def end(self) -> int:
         self.stop.set()
         self.thread.join()
         return self.count
+
+
+class Burners(Shapers):
+    """Keeps a core busy with scripts that change nothing until the nodes split the partition, and merges it again."""
+
+    def change(self, c: Client) -> None:
+        if len(rows := c("CLUSTER", "PARTITIONS")) > 1:
+            c("CLUSTER", "MERGE", rows[0][b"id"])
+            return
+        while len(c("CLUSTER", "PARTITIONS")) == 1:
+            if self.stop.is_set():
+                return
+            c.pipeline(("EVAL", BURN, 1, f"burn{self.random.random()}") for _ in range(1000))
+        self.count += 1

@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""Clients go from core to core as their load needs. They keep all that they have set, and no command misses one."""
+
+# also under: asan tsan
+
+import itertools
+import time
+
+from encrypted import TlsServer, certificates
+from harness import Client, Server, equal, main, test, wait_for, working
+from nodes import cluster
+
+CORES = 4
+CLIENTS = 24
+
+
+def moved(c: Client) -> int:
+    return int(c.info("stats")["moved_clients"])
+
+
+def move_while(admin: Client, *works) -> None:
+    """Has the clients spread and gathered twice."""
+    with working(*works):
+        for spreads in ("yes", "no") * 2:
+            before = moved(admin)
+            admin("CONFIG", "SET", "spread-clients", spreads)
+            wait_for(f"clients move with spread-clients {spreads}", lambda before=before: moved(admin) >= before + CLIENTS // 3)
+            time.sleep(0.3)  # more of them follow
+
+
+def packed(**options) -> Server:
+    return Server(cores=CORES, spread_clients="no", **options)
+
+
+@test
+def a_client_keeps_what_it_has_set():
+    server = TlsServer(certificates(), cores=CORES, spread_clients="no")
+    admin = server.client()
+    admin("ACL", "SETUSER", "app", "on", ">secret", "~own*", "+@all")
+    clients = [(server.tls if i % 2 else server.client)(user="app", password="secret", resp=3, db=i % 5) for i in range(CLIENTS)]
+
+    def profile(c: Client) -> list[bytes]:
+        kept = (b"id", b"addr", b"name", b"db", b"user", b"resp", b"lib-name", b"flags")
+        return [field for field in c("CLIENT", "INFO").split() if field.split(b"=")[0] in kept]
+
+    for i, c in enumerate(clients):
+        c.pipeline([("CLIENT", "SETNAME", f"n{i}"), ("CLIENT", "SETINFO", "LIB-NAME", "lib"), ("CLIENT", "NO-EVICT", "ON")])
+    profiles = list(map(profile, clients))
+    rounds = itertools.count(1)
+
+    def count() -> None:
+        n = next(rounds)
+        for i, c in enumerate(clients):
+            equal(c.pipeline([("INCR", f"own{i}"), ("GET", f"own{i}")]), [n, b"%d" % n])
+
+    move_while(admin, count)
+    equal(list(map(profile, clients)), profiles)
+    assert all(c.error("GET", "other").startswith("NOPERM") for c in clients)
+    admin("ACL", "DELUSER", "app")
+    for c in clients:
+        equal(c.wait_closed(), [])
+
+
+@test
+def no_command_misses_a_client():
+    server = packed(maxclients=CLIENTS + 4)
+    admin, lister, counter = (server.client() for _ in range(3))
+    clients = [server.client() for _ in range(CLIENTS)]
+    ids = {b"id=%d" % c("CLIENT", "ID") for c in (admin, lister, counter, *clients)}
+
+    def list_all() -> None:
+        equal(sorted(line.split()[0] for line in lister("CLIENT", "LIST").splitlines()), sorted(ids))
+
+    move_while(admin, list_all, lambda: equal(counter.info("clients")["connected_clients"], str(len(ids))))
+    with server.client() as last:
+        equal(last("PING"), "PONG")
+        assert "max number of clients" in str(server.client().read())
+
+
+@test
+def a_client_that_is_killed_is_gone():
+    server = packed()
+    admin, killer = server.client(), server.client()
+    clients = [server.client() for _ in range(2 * CLIENTS)]
+
+    def replace_oldest() -> None:
+        with clients.pop(0) as c:
+            equal(killer("CLIENT", "KILL", "ID", c("CLIENT", "ID")), 1)
+            equal(c.wait_closed(), [])
+        clients.append(server.client())
+        time.sleep(0.05)
+
+    move_while(admin, replace_oldest)
+
+
+@test
+def transactions_waits_and_subscriptions_go_on():
+    server = cluster(cores=CORES, spread_clients="no")[1]
+    admin, publisher = server.client(), server.client()
+    idle = [server.client() for _ in range(CLIENTS)]
+    watcher, queuer, worker, listener = (server.client() for _ in range(4))
+    watcher("WATCH", "watched")
+    queuer.pipeline([("MULTI",), ("INCR", "n")])
+    worker.send("BLPOP", "jobs", 0)
+    listener("SUBSCRIBE", "news")
+    numbers = itertools.count()
+
+    def publish() -> None:
+        n = next(numbers)
+        publisher("PUBLISH", "news", n)
+        equal(listener.read()[2], b"%d" % n)
+
+    move_while(admin, publish)
+    idle[0].pipeline([("SET", "watched", 1), ("RPUSH", "jobs", "job")])
+    equal(watcher.pipeline([("MULTI",), ("INCR", "n"), ("EXEC",)])[-1], None)
+    equal((queuer("EXEC"), worker.read()), ([1], [b"jobs", b"job"]))
+
+
+@test
+def clients_without_load_are_gathered():
+    server = Server(cores=CORES, spread_clients="yes")
+    with server.client() as admin:
+        clients = [server.client() for _ in range(4 * CORES - 1)]
+        equal([c("PING") for c in clients], ["PONG"] * len(clients))
+        admin("CONFIG", "SET", "spread-clients", "no")
+        wait_for("those of three cores have moved", lambda: moved(admin) >= 4 * (CORES - 1))
+        equal([c("PING") for c in clients], ["PONG"] * len(clients))
+
+
+if __name__ == "__main__":
+    main()
