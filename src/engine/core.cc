@@ -102,7 +102,14 @@ bool Core::TurnEnd() {
   if (const int64_t at_ms = TakeDeferredTickMs(); at_ms != 0) ArmTick(at_ms);
   if (!to_resume_.empty()) ResumeAll(&to_resume_);
   // To other nodes only the core itself can send.
-  if (core_lock_.has_value() && transport_ == nullptr) core_lock_->Propose();
+  if (transport_ == nullptr) {
+    if (core_lock_.has_value()) core_lock_->Propose();
+    for (const uint32_t core : auto(to_wake_)) {
+      if (TryLockCore(core) == nullptr) continue;
+      core_lock_->Propose();
+      std::erase(to_wake_, core);  // the end of the lock enters it again if work is left
+    }
+  }
   ReleaseCoreLock();
   const bool tells_waiting = EndPartitionTurns();
   if (log_->Start(MayWaitForDisk())) loop_.RequestErrand();

@@ -440,8 +440,7 @@ bool ParseOptions(int argc, char** argv, Options* options) {
   const std::string& kind = options->hot_kind;
   return options->port > 0 && options->nodes > 0 && options->port + options->nodes <= 65536 &&
          options->hot_percent <= 100 && options->clients > 0 && options->pipeline > 0 &&
-         options->keys > 0 &&
-         std::ranges::contains(kCommands, options->command) &&
+         options->keys > 0 && std::ranges::contains(kCommands, options->command) &&
          (kind == "exec" || kind == "list" || kind == "script" || kind == "once");
 }
 
