@@ -27,7 +27,6 @@ bool MayBeBundled(const Command& command) {
   constexpr Trait kApart = kAboutSession | kKeepsSession | kKeepsLeases;
   return (command.acl & (kAclLock | kAclSequence)) == 0 && !command.has(kApart) &&
          !command.has(kGuard) && !command.has(kInternal) && !command.has(kAudited) &&
-         !command.names_prefix() && !command.reads_other_keys && !command.needs_every_partition &&
          command.values != ValueUse::kOfFirstKey;
 }
 
@@ -186,8 +185,8 @@ std::optional<Dispatched> TakeBundle(Client* client, LookAhead* ahead, std::stri
   commands.reserve(ahead->rest().size());
   ends.reserve(ahead->rest().size());
   size_t used = 0;
-  bool is_at_end = true;
-  while (!ahead->empty() && is_at_end) {
+  bool all_fit = true;
+  while (!ahead->empty() && all_fit) {
     for (const LookAhead::Parsed& request : ahead->rest()) {
       commands.push_back({request.simple, client->db, OwnedArgs(request.args)});
       used += request.bytes;
@@ -196,12 +195,12 @@ std::optional<Dispatched> TakeBundle(Client* client, LookAhead* ahead, std::stri
     ahead->Clear();
     if (used == input.size() || commands.size() >= kMostBundled) break;
     ahead->Read(input.substr(used), limits);
-    is_at_end = std::ranges::all_of(ahead->rest(), fits);
+    all_fit = std::ranges::all_of(ahead->rest(), fits);
   }
   ahead->Clear();
   const bool is_settled = client->replies.IsSettled();
   // A request of another kind would have to wait for the bundle, and can follow these at once.
-  if (!is_at_end || (!is_settled && commands.size() < kWorthWaiting)) {
+  if (!all_fit || (!is_settled && commands.size() < kWorthWaiting)) {
     client->bundles_from = client->commands + commands.size();
     return Dispatched::kDone;
   }

@@ -42,8 +42,9 @@ bool IsReadForCopy(const Client& client, const Command& command) {
 
 bool IsForCopy(const Client& client, const Command& command, Args args) {
   if (RunsScript(command)) {
-    // What a script reads is noted only where it is led.
-    return client.tracking == nullptr && !RequestMayWrite(client.core, command, args);
+    // What a script reads is noted only where it is led. This node may lack a function's last code.
+    if (client.tracking != nullptr || command.script == ScriptSource::kFunction) return false;
+    return !RequestMayWrite(client.core, command, args);
   }
   return IsReadForCopy(client, command) && !ReadsPast(client, command, args);
 }
@@ -112,7 +113,6 @@ bool ReadAndReply(Client* client, Partition* copy, const Request& request, const
 // ---- The permit
 
 CopyUse AskForCopy(Client* client, const Command& command, Args args, const Destination& where) {
-  if (client->copy_permit.is_asked()) return CopyUse::kWaits;
   const bool is_exec = client->in_multi && command.has(kRunsQueued);
   if (client->in_multi && !is_exec) return CopyUse::kNone;
   const Destination& keys = is_exec ? client->queued_at : where;
@@ -192,7 +192,7 @@ Taken ReadSimpleFromCopy(Client* client, LookAhead* ahead, uint32_t most) {
     if (parsed.simple != known && !IsReadForCopy(*client, *parsed.simple)) break;
     known = parsed.simple;
     const Request request{parsed.simple, parsed.args, client->db};
-    if (request.command->reads_other_keys || !IsAllowed(*client, request)) break;
+    if (!IsAllowed(*client, request)) break;
     shared.key = &parsed.key;
     if (!ReadAndReply(client, copy, request, caller, &shared)) {
       client->copy_permit.Refuse();

@@ -429,6 +429,7 @@ Dispatched Dispatch(Client* client, Args args) {
 
 Dispatched DispatchTo(Client* client, const Command& command, Args args) {
   Core* const core = client->core;
+  if (client->copy_permit.is_asked()) return PutOff(client);
   if (!ArityFits(command, args.size())) {
     return RefuseNow(client, command,
                      "ERR wrong number of arguments for '" + FullName(command) + "' command");

@@ -92,7 +92,7 @@ bool Partition::ReadCopy(std::span<const Request> requests, const Caller& caller
   return true;
 }
 
-// A script's error may come from what this node has yet to learn, such as a function.
+// A script's error may come from what this node has yet to learn, such as a user's new rules.
 bool Partition::IsLeftToLeader(const ExecContext& context, std::string_view reply) {
   const bool has_failed = !context.caller.in_script && reply.starts_with('-');
   if (context.needs_leader() || has_failed) runs_.EndScript(kTryAgain);

@@ -108,6 +108,7 @@ void Group::Core::AnswerRead(const WaitingRead& read, Refusal refusal) {
     AnswerFollower(read, Refusal::kTooMany);
   } else {
     WaitingRead linked = read;
+    linked.round = linked_reads_.empty() ? 1 : linked_reads_.back().round + 1;  // some had none
     linked.until = linked_;
     linked_reads_.Push(linked);
   }

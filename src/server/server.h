@@ -87,8 +87,8 @@ class Server final : private commands::Process {
   // Makes the Unix socket, if there is to be one, and has core 0 accept there.
   static Result<net::Socket> ListenOnSocketFile(const engine::Config& config);
   void OpenSocketFile(const engine::Config& config, net::Socket socket);
-  // The last step of the start.
   void StartPacker();
+  // The last step of the start.
   Status AdmitClients(std::vector<BoundDoor> doors);
   // Says in the log which doors of `config` are open, and which are left out.
   static void TellOfDoors(const engine::Config& config, const std::vector<Door>& open);

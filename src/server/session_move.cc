@@ -40,7 +40,10 @@ bool Session::MoveToFirstCore() {
 bool Session::MoveBeforeTying() {
   if (tied_at_ != nullptr) return move_.has_value() && move_->reason == MoveFor::kTying;
   const CorePacker& packer = list_->packer();
-  const uint32_t to = HasNothingAtCore() ? packer.CoreForTiedClient(*core) : core->number();
+  // It may send on without reading, and a client that waits for its move isn't read.
+  constexpr size_t kMostUnreadBytes = size_t{4} << 10;
+  const bool is_free = HasNothingAtCore() && output_bytes() <= kMostUnreadBytes;
+  const uint32_t to = is_free ? packer.CoreForTiedClient(*core) : core->number();
   CountAsTied(packer.list(to));
   if (to == core->number()) return false;
   PlanMove(to, MoveFor::kTying);
@@ -77,19 +80,15 @@ bool Session::IsReadyToMove() {
   // Not when a write has found the client gone, nor before the end of the turn, since a caller that
   // flushes earlier goes on using the client.
   if (dirty || connection_.pending_bytes() > 0 || connection_.closing()) return false;
-  if (move_->reason == MoveFor::kTying && gets_redirects) {
-    move_.reset();
-    core->ResumeLater(this);
-    return false;
-  }
-  if (move_->reason != MoveFor::kLoad) return true;
+  if (move_->reason == MoveFor::kTying) return HasNothingAtCore();
+  if (move_->reason == MoveFor::kFirstCore) return true;
   const bool has_input =
       input_bytes() > 0 || (connection_.tls() != nullptr && connection_.tls()->input_waits());
   return MayProcess() && !has_input && !encrypting_ && HasNothingAtCore();
 }
 
 bool Session::TryMove() {
-  if (!move_.has_value() || !IsReadyToMove()) return false;
+  if (!move_.has_value()) return false;
   SessionList* const target = list_->packer().list(move_->to);
   const auto leave = [this, target]() -> net::Task {
     auto moved = std::make_unique<MovedSession>();
@@ -99,19 +98,27 @@ bool Session::TryMove() {
     moved->profile = std::move(static_cast<engine::ClientProfile&>(*this));
     moved->user = user;
     moved->authenticated = authenticated;
+    moved->encrypted = encrypted;
     moved->tied_at = std::exchange(tied_at_, nullptr);
     target->Expect();
     return [target, moved = std::move(moved)] { target->TakeOver(std::move(*moved)); };
   };
-  has_moved_ = core->engine().MoveClient(move_->to, leave);
+  const bool is_ready = IsReadyToMove();
+  has_moved_ = is_ready && core->engine().MoveClient(move_->to, leave);
   if (has_moved_) {
     list_->Remove(this);
     return true;
   }
-  if (move_->reason == MoveFor::kLoad) return false;
-  core->RunAfter(1, [home = core, client = id] {
-    if (engine::Client* const waiting = home->FindClient(client)) waiting->MarkDirty();
-  });
+  if (move_->reason == MoveFor::kTying && !dirty) {
+    // No request waits for a better core.
+    move_.reset();
+    CountAsTied(list_);
+    core->ResumeLater(this);
+  } else if (move_->reason == MoveFor::kFirstCore && is_ready) {
+    core->RunAfter(1, [home = core, client = id] {
+      if (engine::Client* const waiting = home->FindClient(client)) waiting->MarkDirty();
+    });
+  }
   return false;
 }
 
@@ -119,6 +126,7 @@ bool Session::TryMove() {
 
 void Session::Continue(MovedSession moved) {
   static_cast<engine::ClientProfile&>(*this) = std::move(moved.profile);
+  encrypted = moved.encrypted;
   tied_at_ = moved.tied_at;
   ++core->stats()->moved_clients;
   core->access().TakeOver(this, std::move(moved.user), moved.authenticated);

@@ -21,6 +21,7 @@ struct MovedSession {
   engine::ClientProfile profile;
   engine::AclUserPtr user;
   bool authenticated = false;
+  bool encrypted = false;
   SessionList* tied_at = nullptr;  // see Session
 };
 

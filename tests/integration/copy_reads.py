@@ -94,6 +94,31 @@ def a_script_that_comes_to_another_partition_is_left_to_the_leader():
 
 
 @test
+def both_followers_read_beside_writes_on_several_partitions():
+    leader, *followers = start(partitions=2)
+    near, far = key_of(0, 2), key_of(1, 2)
+    writer, readers = leader.client(), [each.client() for each in followers]
+    writer("MSET", near, 0, far, 0)
+    for n in range(1, scaled(300)):
+        writer.send("MSET", near, n, far, n)
+        for c in readers:
+            c.send("GET", near)
+        assert all(int(c.read()) in (n - 1, n) for c in readers), n
+        equal(writer.read(), "OK")
+
+
+@test
+def a_function_runs_with_its_last_code():
+    leader, follower, _ = start()
+    library = "#!lua name=lib\nredis.register_function{function_name='f', callback=function() return %d end, flags={'no-writes'}}"
+    with leader.client() as writer, follower.client() as c:
+        for n in range(scaled(30)):
+            writer("FUNCTION", "LOAD", "REPLACE", library % n)
+            wait_for("it knows the function", lambda: c("FUNCTION", "LIST"))
+            equal(c("FCALL_RO", "f", 1, "k"), n)
+
+
+@test
 def a_leader_that_evicts_by_use_hears_of_all_reads():
     leader, follower, _ = start(maxmemory_policy="allkeys-lfu", lfu_log_factor=0)
     with leader.client() as writer, follower.client() as c:

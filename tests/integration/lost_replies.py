@@ -32,7 +32,9 @@ def replies_lost(c: Client, at_leader: Client, relay: Relay, requests: list[tupl
     """The requests have reached the leader when the body runs. Their link breaks after it."""
     c("MGET", A, B)
     relay.is_mute, before = True, received(at_leader)
-    c.send_raw(b"".join(encode(*request) for request in requests))
+    # With these behind them they travel one by one; bundles.py has the other case.
+    silent = [("CLIENT", "REPLY", "SKIP"), ("PING",)] if len(requests) > 1 else []
+    c.send_raw(b"".join(encode(*request) for request in requests + silent))
     wait_for("the leader has them", lambda: received(at_leader) >= before + (forwarded or len(requests)))
     yield
     relay.cut(tells_node=True)

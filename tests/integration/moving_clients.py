@@ -116,6 +116,43 @@ def transactions_waits_and_subscriptions_go_on():
     equal((queuer("EXEC"), worker.read()), ([1], [b"jobs", b"job"]))
 
 
+def fill_first_core(server: Server) -> list[Client]:
+    """The next client that subscribes or tracks is due at another core."""
+    listeners = [server.client() for _ in range(32)]
+    for c in listeners:
+        c("SUBSCRIBE", "news")
+    return listeners
+
+
+@test
+def many_subscribers_go_to_further_cores_and_get_all_messages():
+    server = packed()
+    listeners = fill_first_core(server) + fill_first_core(server)
+    with server.client() as c:
+        assert moved(c) > 0
+        equal(c("PUBLISH", "news", "text"), len(listeners))
+    equal({each.read()[2] for each in listeners}, {b"text"})
+
+
+@test
+def a_subscriber_does_not_wait_for_commands_about_all_clients():
+    server = packed()
+    listeners = fill_first_core(server)
+    with working(*(lambda c=server.client(): c.pipeline([("INFO", "clients")] * 300) for _ in range(8))):
+        listeners += fill_first_core(server)
+
+
+@test
+def a_client_may_send_everything_before_it_reads():
+    server = packed()
+    listeners = fill_first_core(server)
+    with server.client(resp=3) as c:
+        c("SET", "large", "v" * 1_000_000)
+        replies = c.pipeline([*[("GET", "large")] * 12, ("CLIENT", "TRACKING", "ON"), *[("SET", "k", "w" * 100_000)] * 200])
+        equal(replies[12:], ["OK"] * 201)
+        equal(c("PUBLISH", "news", "text"), len(listeners))
+
+
 @test
 def clients_without_load_are_gathered():
     server = Server(cores=CORES, spread_clients="yes")

@@ -486,7 +486,7 @@ def busy_server(**options) -> Server:
 
 
 def wait_for_busy(client, key: str) -> None:
-    wait_for("a script makes it busy", lambda: str(client.ask("GET", key)) == BUSY)
+    wait_for("a script makes it busy", lambda: str(client.ask("TOUCH", key)) == BUSY)  # a follower answers GET
 
 
 @test

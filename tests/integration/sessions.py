@@ -18,8 +18,9 @@ def server(**options) -> Server:
 
 
 def clients(s: Server, count=CLIENTS, **options) -> list[Client]:
-    made = [s.client(**options) for _ in range(count)]
-    for i, client in enumerate(made):
+    made = []
+    for i in range(count):  # one after the other, since any core may accept them
+        made.append(client := s.client(**options))
         equal(client("CLIENT", "SETNAME", f"client-{i}"), "OK")
     return made
 

@@ -48,6 +48,11 @@ def children_are_stored(servers: list[Server], *numbers: int) -> None:
     wait_for("the children have their stores", lambda: all(map(is_so, servers)))
 
 
+def busy_work(prefix: str) -> list[tuple]:
+    """A pipeline that keeps a core busy and changes nothing. The reads are for the sample, which needs many requests."""
+    return [("GET", f"{prefix}{i}") if i % 20 else ("EVAL", "for _ = 1, 200000 do end", 1, f"{prefix}{i}") for i in range(2000)]
+
+
 def reshape(c: Client, draw: random.Random):
     """One change, and its reply."""
     rows = c("CLUSTER", "PARTITIONS")

@@ -10,13 +10,13 @@ import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from distributed_loads import wait_blocked
-from harness import Server, equal, long, main, sanitized, scaled, temp_dir, test, wait_for, working
+from harness import SLOWNESS, Server, equal, long, main, sanitized, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, members, node, node_id, others, spread_leaders
 from placed import placed, places
 from redis_servers import Redis, content, fill
 from resp import Client, Push, ReplyError
 from running_scripts import ENDLESS, begin_script
-from shapes import open_changes, ready, reshape, settled, shape
+from shapes import busy_work, open_changes, ready, reshape, settled, shape
 from slots import key_of
 
 HOUR = 3_600_000
@@ -528,10 +528,9 @@ def partitions_that_nobody_has_configured_merge_when_they_are_idle():
 
 @test
 def a_partition_that_keeps_its_core_busy_is_split():
-    server = Server(cores=4, rebalance_period=200)
-    requests = [("EVAL", "for _ = 1, 50000 do end return redis.call('incr', KEYS[1])", 1, i) for i in range(500)]
-    rounds = itertools.count(1)
-    with server.client() as c, working(lambda: equal(c.pipeline(requests), [next(rounds)] * len(requests))):
+    server = Server(cores=4, rebalance_period=1000 * SLOWNESS)
+    requests = busy_work("k")
+    with server.client() as c, working(lambda: equal(c.pipeline(requests), [None] * len(requests))):
         wait_for("it is split", lambda: len(shape(server)) > 1)
     assert "is busy" in server.log_text()
 

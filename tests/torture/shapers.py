@@ -5,10 +5,9 @@ import random
 import threading
 
 from resp import Client, Closed, ReplyError
-from shapes import reshape
+from shapes import busy_work, reshape
 
 PAUSE_S = 0.4
-BURN = "for _ = 1, 10000 do end"
 
 
 class Shapers:
@@ -36,7 +35,7 @@ class Shapers:
 
 
 class Burners(Shapers):
-    """Keeps a core busy with scripts that change nothing until the nodes split the partition, and merges it again."""
+    """Keeps a core busy until the nodes split the partition, and merges it again."""
 
     def change(self, c: Client) -> None:
         if len(rows := c("CLUSTER", "PARTITIONS")) > 1:
@@ -45,5 +44,5 @@ class Burners(Shapers):
         while len(c("CLUSTER", "PARTITIONS")) == 1:
             if self.stop.is_set():
                 return
-            c.pipeline(("EVAL", BURN, 1, f"burn{self.random.random()}") for _ in range(1000))
+            c.pipeline(busy_work("burn"))
         self.count += 1

@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "request/errors.h"
+#include "resp/writer.h"
 
 namespace holdfast::engine {
 namespace {
@@ -45,7 +47,10 @@ void WaitingMessages::PublishDue(Client* client) {
     const auto answer = [core, &place] { return core->pubsub().AnswerAt(place); };
     client->replies.Settle(place.slot);
     const std::optional<int64_t> receivers = core->pubsub().Publish(PublicationOf(message), answer);
-    if (receivers.has_value()) answer()(*receivers);
+    if (!receivers.has_value()) continue;
+    std::string reply;
+    resp::Writer(&reply).Integer(*receivers);
+    client->ReplyArrived(place.slot, reply);
   }
   if (!empty()) return;
   next_ = 0;

@@ -170,9 +170,8 @@ void Operation::JoinPipeline() {
   if (!is_ordered_) return;
   pipeline_ = &home_.PipelineOf(reply.client);
   std::list<std::shared_ptr<Operation>>& operations = pipeline_->operations;
-  // A blocking request holds its client. No follower's read is left to be forwarded either
-  // (MustWaitForReads), and commands of several steps hold the client themselves. FindBlocking and
-  // the router rely on that.
+  // A blocking request holds its client, and so do commands of several steps. FindBlocking and the
+  // router rely on that.
   CHECK(operations.empty() || !operations.back()->blocks());
   place_ = operations.insert(operations.end(), shared_from_this());
 }
