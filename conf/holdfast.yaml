@@ -207,10 +207,13 @@ databases: 16
 # differ at every start. (threads; 0 to 1024)
 cores: 0
 
+# Whether all cores get the same number of clients. Otherwise clients stay on as few cores as their
+# load needs, which takes less CPU time. (CONFIG SET)
+spread-clients: no
+
 # Into how many parts the slots of a new data directory are divided; they split and merge by
-# themselves later. Another number at a later start is refused. 0: the one that the directory or the
-# cluster began with; in a new one as many as cores, but one for two cores and 16 at most. (0 to
-# 1024)
+# themselves later, but don't merge below this number. Another number at a later start is refused.
+# 0: a new directory begins with one partition, and idle ones merge down to one. (0 to 1024)
 partitions: 0
 
 # A partition with more is split, and idle neighbours that have less than a quarter of it together
@@ -422,7 +425,7 @@ borrow-max-bytes: 1gb
 rebalance: yes
 
 # How often a node measures its load. Leaders move by the mean of 30 periods, a partition is split
-# after 3 busy ones and merged after 360 idle ones, and a copy that was borrowed stays for 6.
+# after 2 busy ones and merged after 360 idle ones, and a copy that was borrowed stays for 6.
 # (milliseconds; 50 to 3600000; CONFIG SET, for the whole cluster)
 rebalance-period: 10000
 

@@ -75,7 +75,7 @@ class Core final : public engine::RouteHost, public engine::PeerLinks {
   Node* const node_;
   const uint32_t number_;
   Rng rng_;
-  const engine::WideScripts wide_scripts_;  // stays empty: no script runs twice
+  engine::WideScripts wide_scripts_;  // stays empty: no script runs twice
   uint64_t clients_ = 0;
   std::deque<Task> mailbox_;
   std::map<uint64_t, Task> timers_;
