@@ -192,8 +192,6 @@ class Group::Core {
   // --- read_index.cc: rounds, on the leader and forwarded to it
   // A round for this node's caller or for a follower. `now_ms`: the clock, if known.
   void StartRound(NodeId asker, uint64_t asked, uint64_t now_ms);
-  void AskForRound();
-  void ForgetQuickestPeer();
   void ReleaseReads();
   void ReleaseReadsThrough(uint64_t round);
   void RefuseReads();
@@ -332,12 +330,11 @@ class Group::Core {
   // Reads. The caller names its rounds; between leader and followers go the numbers of last_round_.
   uint64_t last_asked_ = 0;
   uint64_t last_round_ = 0;
-  uint64_t last_own_round_ = 0;     // the last one that no follower has asked for
-  ReadQueue reads_;                 // a leader's
-  ReadQueue forwarded_;             // a follower's; `round` is the caller's
-  NodeId quickest_peer_ = kNoNode;  // see AskForRound
-  uint64_t linked_ = 0;             // a leader's; see Group::Link
-  ReadQueue linked_reads_;          // followers' reads that are confirmed, and wait for that
+  uint64_t last_own_round_ = 0;  // the last one that no follower has asked for
+  ReadQueue reads_;              // a leader's
+  ReadQueue forwarded_;          // a follower's; `round` is the caller's
+  uint64_t linked_ = 0;          // a leader's; see Group::Link
+  ReadQueue linked_reads_;       // followers' reads that are confirmed, and wait for that
 
   std::vector<uint64_t> scratch_;
 };

@@ -21,7 +21,6 @@ void Group::Core::TickLeader(uint64_t elapsed_ms) {
     }
     for (Peer& peer : peers_) peer.was_active = std::exchange(peer.active, false);
   }
-  ForgetQuickestPeer();
   heartbeat_elapsed_ms_ += elapsed_ms;
   if (heartbeat_elapsed_ms_ < config_.heartbeat_interval_ms) return;
   heartbeat_elapsed_ms_ = 0;
@@ -98,8 +97,6 @@ void Group::Core::OnHeartbeatReply(const Message& message) {
   if (peer == nullptr || message.round > last_round_ || message.sent_ms > clock_ms_) return;
   peer->active = true;
   peer->acked_round = std::max(peer->acked_round, message.round);
-  const bool confirms = !reads_.empty() && message.round >= reads_.front().round;
-  if (confirms && quickest_peer_ == kNoNode && IsQuorumWith(peer->id)) quickest_peer_ = peer->id;
   if (message.promise_ms > 0) {
     peer->promised_until_ms =
         std::max(peer->promised_until_ms, message.sent_ms + message.promise_ms);

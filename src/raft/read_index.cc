@@ -1,7 +1,5 @@
 // Linearizable reads: when a round that the caller started is confirmed (Raft dissertation,
 // section 6.4), on the leader itself or asked for by a follower.
-#include <utility>
-
 #include "base/check.h"
 #include "raft/core.h"
 
@@ -34,25 +32,8 @@ void Group::Core::StartRound(NodeId asker, uint64_t asked, uint64_t now_ms) {
     ReleaseReadsThrough(read.round);
     return;
   }
-  if (!alone_is_quorum_) AskForRound();
+  if (!alone_is_quorum_) SendHeartbeats(/*urgent=*/true);
   ReleaseReads();
-}
-
-// Of three voters one answer is enough. So until the next tick only the peer that has answered
-// first is asked, and those that have yet to hear what is committed.
-void Group::Core::AskForRound() {
-  if (!IsQuorumWith(quickest_peer_)) return SendHeartbeats(/*urgent=*/true);
-  for (Peer& peer : peers_) {
-    peer.wanted_commit = commit_index_;
-    if (peer.id == quickest_peer_ || peer.told_commit < commit_index_) {
-      SendHeartbeat(&peer, /*urgent=*/true);
-    }
-  }
-}
-
-void Group::Core::ForgetQuickestPeer() {
-  const bool others_were_spared = std::exchange(quickest_peer_, kNoNode) != kNoNode;
-  if (others_were_spared && !reads_.empty()) SendHeartbeats(/*urgent=*/true);
 }
 
 // A leader that has committed nothing in its term may not know yet what its predecessors had
@@ -92,7 +73,6 @@ void Group::Core::RefuseReads() {
   }
   while (!linked_reads_.empty()) linked_reads_.Pop();
   linked_ = 0;
-  quickest_peer_ = kNoNode;
   while (!forwarded_.empty()) AnswerCaller(forwarded_.Pop().round, Refusal::kNotLeader, 0);
 }
 

@@ -145,7 +145,7 @@ TEST_CASE("raft group: a turn of a leader with followers and reads allocates not
     group->Step(ReadIndex{.round = ++round}, &update);  // by asking
     ++std::get<Message>(question).round;
     group->Step(question, &update);
-    reply.round += 3;  // one by the lease, one asked, one of the follower
+    reply.round += 2;  // one by the lease, one asked; the follower needs none
     group->Step(heartbeat_reply, &update);
     confirmed += update.reads.size();
     if (group->applied_index() > 100) {
