@@ -24,7 +24,6 @@ class Row(NamedTuple):
     pipeline: int
     value_bytes: int = VALUE_BYTES
     has_rules: bool = False  # the clients log in as a user with USER_RULES
-    flags: tuple[str, ...] = ()  # of Holdfast
 
 
 ROWS = (
@@ -36,7 +35,6 @@ ROWS = (
     Row("get", "get", 1),
     Row("get", "get", 16),
     Row("get-user", "get", 16, has_rules=True),
-    Row("get-cores", "get", 16, flags=("--cores", "2", "--partitions", "8")),
 )
 
 
@@ -80,7 +78,7 @@ def rest(server, seconds):
 def measure(make, row, smoke):
     """Of a new server: requests a second, CPU microseconds for each, and the peak of resident MB."""
     is_read = row.test == "get"
-    with running(make, *(row.flags if make.args[0] == "holdfast" else ())) as server:
+    with running(make) as server:
         if row.test in ("set", "get"):
             server.fill(1000 if smoke else KEYS, row.value_bytes)
         load = ["-t", row.test, "-r", str(KEYS), "-d", str(row.value_bytes)]

@@ -104,7 +104,7 @@ def refused_transactions() -> None:
 
 def is_busy(node: redis.Redis) -> bool:
     try:
-        node.get("refused")
+        node.touch("refused")  # a follower would answer GET from its copy
     except redis.ResponseError as error:
         return str(error).startswith("BUSY")
     return False
