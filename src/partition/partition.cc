@@ -219,13 +219,10 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     outcome->postponed = true;
     return;
   }
-  if (context.lost_) {
-    out->resize(begin);
-    return writer.Error(kTryAgain);
-  }
+  if (context.lost_ || !context.wanted().empty()) out->resize(begin);
+  if (context.lost_) return writer.Error(kTryAgain);
   if (!context.wanted().empty()) {
     CHECK(!context.emitted());
-    out->resize(begin);
     outcome->may_leave_value = false;
     return RunWithWanted(request, caller, context.wanted(), out, outcome);
   }

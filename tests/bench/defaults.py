@@ -19,7 +19,7 @@ SECONDS = 2.0
 # Commands of tests/bench/load.cc, and the lengths of their pipelines.
 WORKS = (("get", 1), ("set", 1), ("get", 16), ("set", 16), ("mget", 1), ("multi", 1), ("watch", 1), ("script", 1))
 
-type Maker = functools.partial[Server]
+Maker = functools.partial[Server]
 
 
 class Shape(NamedTuple):

@@ -4,7 +4,6 @@
 # long tests: faults
 # also under: asan tsan
 
-import itertools
 import random
 import time
 

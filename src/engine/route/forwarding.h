@@ -231,9 +231,9 @@ class Forwarding final : public RouterHost {
   void Return(std::shared_ptr<Routed> routed, PeerReply&& reply);
   void ReplyToPeer(const ReplyAddress& place, PeerReply&& reply);
   // The same for a reply that may be among the OwedReplies.
+  void SendOwedReply(const ReplyAddress& place, PeerReply&& reply);
   // Whether the sender of a request on one partition is to send its scripts for all from now on.
   bool TellsOfWideScript(const PeerRequest& request);
-  void SendOwedReply(const ReplyAddress& place, PeerReply&& reply);
 
   const std::unique_ptr<RouteHost> host_;
   PartitionHost* const core_;
