@@ -149,7 +149,7 @@ Status Server::Start() {
   const uint32_t stored_in_memory = engine_->DatabasesInMemory();
   engine_->Start();
   sides_.resize(engine_->cores());
-  OnEveryCore([this](engine::Core& core, CoreSide& side) {
+  OnEveryCore([](engine::Core& core, CoreSide& side) {
     side.sessions = std::make_unique<SessionList>(&core);
     if (core.config().etcd_port != 0) side.etcd = std::make_unique<etcd::Port>(&core);
   });

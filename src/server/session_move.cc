@@ -41,8 +41,8 @@ bool Session::MoveBeforeTying() {
   if (tied_at_ != nullptr) return move_.has_value() && move_->reason == MoveFor::kTying;
   const CorePacker& packer = list_->packer();
   // It may send on without reading, and a client that waits for its move isn't read.
-  constexpr size_t kMostUnreadBytes = size_t{4} << 10;
-  const bool is_free = HasNothingAtCore() && output_bytes() <= kMostUnreadBytes;
+  constexpr size_t kMostOutputBytes = size_t{4} << 10;
+  const bool is_free = HasNothingAtCore() && output_bytes() <= kMostOutputBytes;
   const uint32_t to = is_free ? packer.CoreForTiedClient(*core) : core->number();
   CountAsTied(packer.list(to));
   if (to == core->number()) return false;

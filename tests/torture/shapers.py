@@ -40,9 +40,6 @@ class Burners(Shapers):
     def change(self, c: Client) -> None:
         if len(rows := c("CLUSTER", "PARTITIONS")) > 1:
             c("CLUSTER", "MERGE", rows[0][b"id"])
-            return
-        while len(c("CLUSTER", "PARTITIONS")) == 1:
-            if self.stop.is_set():
-                return
+            self.count += 1
+        while not self.stop.is_set() and len(c("CLUSTER", "PARTITIONS")) == 1:
             c.pipeline(busy_work("burn"))
-        self.count += 1
