@@ -173,7 +173,6 @@ bool ReadCopy(Client* client, uint32_t id, std::span<const Request> requests,
 }
 
 Taken ReadSimpleFromCopy(Client* client, LookAhead* ahead, uint32_t most) {
-  constexpr size_t kMostRunReplyBytes = size_t{16} << 10;
   Core* const core = client->core;
   const uint32_t id = PartitionOf(core->engine().map(), ahead->front());
   if (!client->copy_permit.Has(id) || !client->replies.IsSettled()) return {};

@@ -497,7 +497,6 @@ std::optional<Dispatched> PrepareSimple(Client* client, LookAhead* ahead, std::s
 }
 
 Taken DispatchSimple(Client* client, LookAhead* ahead, uint32_t most) {
-  constexpr size_t kMostRunReplyBytes = size_t{16} << 10;
   constexpr int64_t kLongestNs = 500'000;
   Core* const core = client->core;
   if (!IsOrdinary(*client)) return {};

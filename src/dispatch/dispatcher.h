@@ -35,6 +35,8 @@ struct Taken {
   uint32_t requests = 0;
   size_t bytes = 0;  // of the input
 };
+// Simple requests that are taken together end when their replies have so many bytes.
+inline constexpr size_t kMostRunReplyBytes = size_t{16} << 10;
 // Decides how the simple requests at the front of `ahead` go on, with which `input` begins.
 //
 //     nullopt      they are for DispatchSimple

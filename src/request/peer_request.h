@@ -98,7 +98,6 @@ struct PeerRequest {
   std::shared_ptr<const Sender> sender;  // not sent: set by the receiver; null: this node
   PeerRequestType type = PeerRequestType::kCommand;
   bool no_touch = false;
-  bool is_bundle = false;   // see Caller
   bool asks_reads = false;  // the reply tells what its scripts have read
   // kCommand: a leader that vanished had the request, and may have served it. `author` is its mark
   // then (MarkOf).
@@ -116,6 +115,7 @@ struct PeerRequest {
   std::string acl_user;
   bool acl_allowed_all = false;
   bool no_evict = false;      // see Caller
+  bool is_bundle = false;     // see Caller
   bool is_confirmed = false;  // not sent: its sender stands in for a read round
   // See Caller.
   LibraryKind library = LibraryKind::kOther;

@@ -72,8 +72,8 @@ def a_pipeline_is_one_forwarded_request():
         """A leader that is slow ends a bundle early."""
         server.client()("DEL", *KEYS)
         bundled, sent = counted(server), counted(server, "forwarded_requests_sent")
-        equal(server.client().pipeline([("INCR", key) for key in KEYS * 2]), [n for n in (1, 2) for _ in KEYS])
-        return (counted(server), counted(server, "forwarded_requests_sent")) == (bundled + 8, sent + 1)
+        equal(server.client().pipeline([("INCR", key) for key in KEYS * 4]), [n for n in (1, 2, 3, 4) for _ in KEYS])
+        return (counted(server), counted(server, "forwarded_requests_sent")) == (bundled + 16, sent + 1)
 
     wait_for("it takes one hop", takes_one_hop)
 

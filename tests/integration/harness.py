@@ -224,7 +224,7 @@ class Server:
         self.wait_ready()
         return self
 
-    def wait_ready(self, seconds: float = START_DEADLINE_S) -> None:
+    def wait_ready(self) -> None:
         def answers():
             code = self.process.poll()
             assert code is None, f"the server exited with {code} at its start:\n{self.log_tail()}"
@@ -236,7 +236,7 @@ class Server:
             except (OSError, Closed):
                 return False
 
-        wait_for("the server answers", answers, seconds / PATIENCE)
+        wait_for("the server answers", answers, START_DEADLINE_S / PATIENCE)
 
     @property
     def pid(self) -> int:

@@ -25,7 +25,6 @@ def move_while(admin: Client, *works) -> None:
             before = moved(admin)
             admin("CONFIG", "SET", "spread-clients", spreads)
             wait_for(f"clients move with spread-clients {spreads}", lambda before=before: moved(admin) >= before + CLIENTS // 3)
-            time.sleep(0.3)  # more of them follow
 
 
 def packed(**options) -> Server:

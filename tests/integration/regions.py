@@ -8,7 +8,7 @@ import socket
 import threading
 import time
 
-from harness import ROOT, SLOWNESS, START_DEADLINE_S, Server, ports, temp_dir, wait_for
+from harness import ROOT, SLOWNESS, Server, ports, temp_dir, wait_for
 from nodes import members, node_id
 from placed import places
 
@@ -146,8 +146,7 @@ class Regions(contextlib.AbstractContextManager):
             each.options["cluster_nodes"] = " ".join(map(self.address, self.all))
             each.launch()
         for each in self.all:
-            # A standby that happens to be the founder first hands over each partition, in up to two seconds.
-            each.wait_ready(START_DEADLINE_S + 3 * options["partitions"])
+            each.wait_ready()
         wait_for("all are members", lambda: all(members(each, 6) for each in self.all))
         wait_for("the west stands by", lambda: is_at_rest(self.east, self.west))
 

@@ -478,11 +478,10 @@ TEST_CASE("a request that waits for keys has the whole retry timeout at each cha
 
 TEST_CASE("a lane is bounded, and says when there is room again") {
   RouterModel model;
-  size_t taken = 0;
-  while (taken < Router::kMaxLaneRequests && !model.router.crowded()) {
-    model.Submit("w" + std::to_string(taken++));
+  for (size_t i = 0; i < Router::kMaxLaneRequests; ++i) {
+    CHECK_FALSE(model.router.crowded());
+    model.Submit("w" + std::to_string(i));
   }
-  CHECK(taken > Router::kMaxLaneRequests * 9 / 10);  // their bytes are at the limit about then
   CHECK(model.router.crowded());
   CHECK(model.router.Full(0, 1));
   CHECK_FALSE(model.router.Full(1, 1));
