@@ -148,6 +148,7 @@ class Cluster final : private MetaTable {
     std::map<uint32_t, uint64_t> handed_over;   // partitions, and the terms in which they were led
     std::map<uint32_t, uint64_t> unready_ms;    // partitions that are led here and can't serve
     std::map<uint32_t, int64_t> planned_at_ms;  // when a planned leader is asked again
+    std::set<uint32_t> reporting;               // partitions whose report has no answer yet
     int64_t colocate_at_ms = 0;                 // when leaders are asked again to colocate
     // Since when requests have found them apart, and when one did last.
     int64_t apart_since_ms = 0;

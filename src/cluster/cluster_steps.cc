@@ -277,6 +277,8 @@ engine::Colocation Cluster::ColocateLeaders(const engine::Core& core,
 void Cluster::Report(Side* side, engine::Partition& partition) {
   const raft::Group& group = partition.replica()->group();
   if (group.changing() || side->self->pending() >= kMaxCalls) return;
+  // Its repetitions would take the places of the other partitions' reports.
+  if (side->reporting.contains(partition.id())) return;
   const raft::Membership& members = group.membership();
   const PartitionRecord& known = side->view->RecordOf(partition.id());
   std::vector<raft::NodeId> ready;
@@ -302,7 +304,11 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
                                      FormatIds(members.learners)};
   if (!ready.empty() || tells_term) report.push_back(FormatIds(ready));
   if (tells_term) report.push_back(std::to_string(term));
-  side->self->Call(std::move(report), LogRefusal);
+  side->reporting.insert(partition.id());
+  side->self->Call(std::move(report), [side, id = partition.id()](const resp::Reply& reply) {
+    side->reporting.erase(id);
+    LogRefusal(reply);
+  });
 }
 
 uint16_t Cluster::CommonVersion(const Side& side) const {

@@ -66,10 +66,10 @@ constexpr Absent kAbsent[] = {
      "max-new-connections-per-cycle max-new-tls-connections-per-cycle lua-enable-deprecated-api "
      "lua-replicate-commands active-defrag-cycle-us maxmemory-eviction-tenacity lookahead "
      "prefetch-batch-max-size lazyexpire-nested-arbitrary-keys list-max-ziplist-entries "
-     "list-max-ziplist-value hash-seed extended-redis-compatibility",
+     "list-max-ziplist-value hash-seed extended-redis-compatibility disable-thp",
      "nothing is needed: it is done by itself"},
     {"supervised syslog-enabled syslog-ident syslog-facility oom-score-adj oom-score-adj-values "
-     "disable-thp crash-log-enabled crash-memcheck-enabled always-show-logo set-proc-title "
+     "crash-log-enabled crash-memcheck-enabled always-show-logo set-proc-title "
      "proc-title-template locale-collate ignore-warnings use-exit-on-panic watchdog-period",
      "use the service manager"},
     {"enable-debug-command", "use disabled-commands: debug"},

@@ -16,8 +16,8 @@ CorePacker::CorePacker(engine::Core* first, std::vector<SessionList*> lists)
 }
 
 // Cores are in use if they have clients that came for the load. The first one always is.
-uint32_t CorePacker::CoreForNewClient(const engine::Core& asking) const {
-  const bool spreads = asking.config().spread_clients;
+uint32_t CorePacker::CoreForNewClient() const {
+  const bool spreads = core_->config().spread_clients;
   uint32_t best = 0;
   for (uint32_t core = 1; core < lists_.size(); ++core) {
     const bool is_in_use = spreads || lists_[core]->untied() > 0;

@@ -23,9 +23,10 @@ class CorePacker {
   // `lists`: by core. They outlive this.
   CorePacker(engine::Core* first, std::vector<SessionList*> lists);
 
+  uint32_t CoreForNewClient() const;
+
   // ---- Any core's thread, which is `asking`.
   SessionList* list(uint32_t core) const { return lists_[core]; }
-  uint32_t CoreForNewClient(const engine::Core& asking) const;
   // For one of its clients that can't move afterwards, however its load grows.
   uint32_t CoreForTiedClient(const engine::Core& asking) const;
 

@@ -73,9 +73,11 @@ class Server final : private commands::Process {
     std::vector<std::pair<Door, std::unique_ptr<net::Listener>>> listeners;
   };
 
-  // Gives a connection that `core` has accepted to the one that is to serve it. That core's
-  // thread.
-  void Assign(uint32_t core, net::Socket socket, const net::TlsSlot* tls);
+  // Gives a connection that core 0 has accepted to the core that is to serve it. Core 0's thread.
+  void Assign(net::Socket socket, const net::TlsSlot* tls);
+  // So many of the first cores accept at the door. Clients of Redis all come by one, so that their
+  // ids rise in the order in which they have connected.
+  uint32_t CoresAt(const Door& door) const;
   // The addresses of `config` with its ports.
   static std::vector<Door> DoorsOf(const engine::Config& config);
   // Binds the doors of `config` that aren't open yet, and listens on them if `listen` is set.

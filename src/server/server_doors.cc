@@ -9,14 +9,19 @@
 
 namespace holdfast::server {
 
-void Server::Assign(uint32_t core, net::Socket socket, const net::TlsSlot* tls) {
-  const uint32_t target = sides_[0].packer->CoreForNewClient(engine_->core(core));
+void Server::Assign(net::Socket socket, const net::TlsSlot* tls) {
+  const uint32_t target = sides_[0].packer->CoreForNewClient();
+  const uint64_t id = engine_->NextClientId();
   SessionList* const sessions = sides_[target].sessions.get();
   sessions->Expect();
-  if (target == core) return sessions->Accept(std::move(socket), tls);
-  engine_->core(core).Post(target, [sessions, tls, socket = std::move(socket)]() mutable {
-    sessions->Accept(std::move(socket), tls);
+  if (target == 0) return sessions->Accept(id, std::move(socket), tls);
+  engine_->core(0).Post(target, [sessions, id, tls, socket = std::move(socket)]() mutable {
+    sessions->Accept(id, std::move(socket), tls);
   });
+}
+
+uint32_t Server::CoresAt(const Door& door) const {
+  return door.is_etcd && engine_ != nullptr ? engine_->cores() : 1;
 }
 
 std::vector<Server::Door> Server::DoorsOf(const engine::Config& config) {
@@ -35,7 +40,6 @@ std::vector<Server::Door> Server::DoorsOf(const engine::Config& config) {
 
 Result<std::vector<Server::BoundDoor>> Server::Bind(const engine::Config& config,
                                                     bool listen) const {
-  const size_t sockets = engine_ == nullptr ? 1 : engine_->cores();
   std::vector<BoundDoor> bound;
   for (const Door& door : DoorsOf(config)) {
     if (std::find(doors_.begin(), doors_.end(), door) != doors_.end()) continue;
@@ -44,7 +48,7 @@ Result<std::vector<Server::BoundDoor>> Server::Bind(const engine::Config& config
       return Status::InvalidArgument("the name " + door.host +
                                      " is looked up at the start only: give its address");
     }
-    Result<net::PortBinding> binding = net::PortBinding::Bind(door.host, door.port, sockets);
+    Result<net::PortBinding> binding = net::PortBinding::Bind(door.host, door.port, CoresAt(door));
     // With any other port it works when just this one is taken.
     const bool left_out =
         !binding.ok() && config.MayLack(door.host) && !net::PortBinding::Bind(door.host, 0, 1).ok();
@@ -98,7 +102,10 @@ void Server::TellOfDoors(const engine::Config& config, const std::vector<Door>& 
 void Server::OpenDoors(std::vector<BoundDoor> doors) {
   for (const BoundDoor& door : doors) doors_.push_back(door.door);
   OnEveryCore([this, &doors](engine::Core& core, CoreSide&) {
-    for (BoundDoor& door : doors) OpenDoor(core.number(), door.door, door.binding.Take());
+    for (BoundDoor& door : doors) {
+      if (core.number() >= CoresAt(door.door)) continue;
+      OpenDoor(core.number(), door.door, door.binding.Take());
+    }
   });
 }
 
@@ -109,7 +116,7 @@ void Server::OpenDoor(uint32_t core, const Door& door, net::Socket socket) {
                 &engine_->core(core).loop(), std::move(socket),
                 [this, core, tls, is_etcd = door.is_etcd](net::Socket client) {
                   is_etcd ? sides_[core].etcd->Accept(std::move(client), tls)
-                          : Assign(core, std::move(client), tls);
+                          : Assign(std::move(client), tls);
                 }));
 }
 
@@ -127,6 +134,7 @@ Status Server::ChangeListeners(engine::Core& core, const engine::Config& config)
         return listener.first.port != 0 && std::ranges::count(wanted, listener.first) == 0;
       });
       for (BoundDoor& door : *shared) {
+        if (i >= CoresAt(door.door)) continue;
         net::Socket socket;
         {
           const std::lock_guard lock(*mutex);

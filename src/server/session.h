@@ -218,7 +218,7 @@ class SessionList {
   // A connection is on its way to Accept. Any thread.
   void Expect() { expected_.fetch_add(1, std::memory_order_relaxed); }
   // A connection was accepted, which was expected; `tls`: at the tls-port, null otherwise.
-  void Accept(net::Socket socket, const net::TlsSlot* tls);
+  void Accept(uint64_t id, net::Socket socket, const net::TlsSlot* tls);
   // A client of another core comes here.
   void TakeOver(MovedSession moved);
   // Has some of its clients go on at another core.

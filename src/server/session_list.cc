@@ -48,13 +48,12 @@ bool SessionList::Admit(const net::Socket& socket, bool encrypted) {
   return true;
 }
 
-void SessionList::Accept(net::Socket socket, const net::TlsSlot* tls) {
+void SessionList::Accept(uint64_t id, net::Socket socket, const net::TlsSlot* tls) {
   // The socket of a node that is ending may have been on its way from another core.
   if (closed_ || !Admit(socket, tls != nullptr)) {
     expected_.fetch_sub(1, std::memory_order_relaxed);
     return;
   }
-  const uint64_t id = core_->engine().NextClientId();
   sessions_.emplace(
       id, std::make_unique<Session>(core_, id, std::move(socket),
                                     tls == nullptr ? nullptr : tls->Get()->Accept(), this));

@@ -1,5 +1,6 @@
 #include "tools/run_holdfast.h"
 
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -64,6 +65,8 @@ int RunHoldfast(int argc, char** argv) {
   }
   std::vector<std::string> arguments(argv, argv + argc);
   HideSecrets(argc, argv);
+  // In transparent huge pages each thread's first allocation takes 2 MB, beyond any maxmemory.
+  prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
   ReturnMemoryInBackground();
   Server server(std::move(loaded).value(), std::move(arguments));
   const Status status = server.Start();

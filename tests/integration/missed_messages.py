@@ -248,6 +248,47 @@ def a_transaction_publishes_although_its_client_has_left():
 
 
 @test
+def a_client_that_leaves_while_its_write_is_in_doubt_closes_the_subscribers_of_its_messages():
+    nodes = start(cluster_retry_timeout=1500)
+    leader = leader_of(nodes)
+    follower, third = others(nodes, leader)
+    with listener(follower) as c, listener(follower, "other") as staying, follower.client() as other:
+        publisher = follower.client()
+        name = publisher("CLIENT", "ID")
+        before = int(other.info("stats")["forwarded_requests_sent"])
+        with paused(third), paused(leader):
+            publisher.send_raw(encode("SET", A, 1) + encode("PUBLISH", "news", "perhaps"))
+            wait_for("it is forwarded", lambda: int(other.info("stats")["forwarded_requests_sent"]) > before)
+            other.send("CLIENT", "KILL", "ID", name)
+            is_closed(c)
+            has_nothing_more(staying)
+
+
+@test(120)
+def a_new_leader_closes_subscribers_for_what_a_snapshot_has_hidden():
+    nodes = start(partitions=1, rebalance="no", flush_interval_ms=20, cluster_log_retention="1mb")
+    leader = leader_of(nodes)
+    successor, third = others(nodes, leader)
+    with leader.client(timeout=10 * PATIENCE) as publisher, listener(third) as c:
+        successor.kill()
+        equal(publisher("EVAL", UNLOCK, 1, A, "hidden"), 7)
+        publisher.pipeline([("SET", A, 10 * TEXT)] * 5)
+        publisher("DEBUG", "RELOAD")
+        successor.start()
+        wait_for("it has a snapshot", lambda: "is the snapshot" in successor.log_text())
+        publisher("SET", A, 1)
+        equal(publisher("EVAL", UNLOCK, 1, A, "logged"), 7)
+        equal(texts(c, 2), [b"hidden", b"logged"])
+        # With the longer log it has to win. It can't know that the other node has had all messages.
+        with paused(third):
+            for _ in range(20):
+                publisher("SET", B, 10 * TEXT)
+            leader.kill()
+        assert leader_of([successor, third]) is successor
+        is_closed(c)
+
+
+@test
 def a_transaction_in_doubt_closes_the_subscribers_of_its_channels():
     nodes = cluster(cluster_retry_timeout=500)
     leader = leader_of(nodes)

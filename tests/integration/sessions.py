@@ -18,9 +18,8 @@ def server(**options) -> Server:
 
 
 def clients(s: Server, count=CLIENTS, **options) -> list[Client]:
-    made = []
-    for i in range(count):  # one after the other, since any core may accept them
-        made.append(client := s.client(**options))
+    made = [s.client(**options) for _ in range(count)]
+    for i, client in enumerate(made):
         equal(client("CLIENT", "SETNAME", f"client-{i}"), "OK")
     return made
 

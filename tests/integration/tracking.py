@@ -12,7 +12,7 @@ import signal
 import threading
 import time
 
-from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, test, wait_for, working
 from nodes import cluster, hand_over, lead_all, leader_of, others, raft, spread_leaders
 from resp import Client, Closed, Push, encode
 from slots import key_of
@@ -339,6 +339,21 @@ def a_key_is_told_once_and_only_when_it_was_read():
     reader("GET", "b")
     writer("SET", "b", 2)
     equal(reader.is_silent(0.05), True)
+
+
+@test
+def a_change_at_another_core_is_told_before_the_next_reply():
+    server = Server(cores=4, partitions=4)
+    keys = [key_of(p, 4) for p in range(4)]
+    readers, writer = [server.client(resp=3) for _ in keys], server.client()
+    for reader in readers:
+        reader("CLIENT", "TRACKING", "ON")
+    with working(*(lambda c=server.client(): c.pipeline([("INCR", f"{{{key}}}n") for key in keys] * 16) for _ in keys)):
+        for key in keys * scaled(50):
+            for reader in readers:
+                reader("GET", key)
+            writer("INCR", key)
+            equal([told(reader) for reader in readers], [[[key]]] * len(readers))
 
 
 @test

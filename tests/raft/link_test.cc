@@ -76,5 +76,27 @@ TEST_CASE("raft group: a follower's read waits for a linked entry") {
   CHECK(world.violations().empty());
 }
 
+TEST_CASE("raft group: several reads of followers wait for one linked entry") {
+  constexpr NodeId kOtherFollower = 3;
+  World world;
+  Found(&world);
+  Group& leader = *world.At(kLeader).group;
+  world.Step(kLeader, Propose{std::make_shared<const std::string>("x")});
+  leader.Link(leader.last_index());
+  // None of them has a round at the leader.
+  CHECK_FALSE(ReadIsOver(&world, 1));
+  world.Step(kOtherFollower, ReadIndex{.round = 1, .forward = true});
+  CHECK_FALSE(ReadIsOver(&world, 2));
+  CHECK(world.At(kOtherFollower).reads.size() == 1);
+  for (uint64_t ms = 200'000; leader.commit_index() < leader.last_index(); ms += 100) {
+    REQUIRE(ms < 300'000);
+    world.Step(kLeader, Tick{.now_ms = ms});
+    REQUIRE(world.Settle());
+  }
+  CHECK(world.At(kFollower).reads.empty());
+  CHECK(world.At(kOtherFollower).reads.empty());
+  CHECK(world.violations().empty());
+}
+
 }  // namespace
 }  // namespace holdfast::raft::testing

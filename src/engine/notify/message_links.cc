@@ -51,13 +51,16 @@ void MessageLinks::Advance() {
   if (queue_.empty() && !has_losses_) return;
   has_losses_ = false;
   ++round_;
-  const int64_t now_ms = core_->clock().MonotonicMs();
+  // The turn's time will do: ages leave out the time on the link, too.
+  const int64_t now_ms = core_->loop().now_ns() / 1'000'000;
   uint64_t done = last_;
+  size_t peers = 0;
   core_->transport()->ForEachPeer([&](raft::NodeId node, transport::PeerLink* link) {
     const auto [at, is_new] = receivers_.try_emplace(node);
     Receiver& receiver = at->second;
     if (is_new) receiver.confirmed = receiver.sent = first() - 1;
     receiver.round = round_;
+    ++peers;
     if (link != nullptr) {
       Feed(&receiver, link, now_ms);
     } else if (std::exchange(receiver.link, 0) != 0 || is_new) {
@@ -72,7 +75,9 @@ void MessageLinks::Advance() {
     has_losses_ |= receiver.lost != 0;
     done = std::min(done, receiver.confirmed);
   });
-  absl::erase_if(receivers_, [this](const auto& one) { return one.second.round != round_; });
+  if (receivers_.size() > peers) {
+    absl::erase_if(receivers_, [this](const auto& one) { return one.second.round != round_; });
+  }
   while (first() <= done) queue_.pop_front();
 }
 
