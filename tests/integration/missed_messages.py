@@ -41,7 +41,7 @@ def has_nothing_more(c: Client) -> None:
 
 
 def start(**options) -> list[Server]:
-    nodes = cluster(**CALM, **options)
+    nodes = cluster(**CALM | options)
     for each in nodes:
         has_one_order(each)
     return nodes
