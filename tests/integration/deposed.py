@@ -42,7 +42,7 @@ def cut_off(nodes: list[Server]):
     wait_for("it has stepped down", lambda: "leader" not in roles(nodes[0]))
 
 
-def replace_leader(nodes: list[Server]) -> None:
+def replace_leader(nodes: list[Server], by_one=False) -> None:
     with paused(nodes[0]):
         for follower in nodes[1:]:
             follower.launch()
@@ -50,6 +50,8 @@ def replace_leader(nodes: list[Server]) -> None:
             follower.wait_ready()
         with nodes[1].client(timeout=10 * PATIENCE) as c:
             equal(c("MSET", NEAR, 1, FAR, 1), "OK")
+        if by_one:
+            lead_all(nodes[1], PARTITIONS)
 
 
 def elect_leader_again(nodes: list[Server]) -> None:
@@ -145,7 +147,8 @@ def those_that_become_final_get_their_replies():
 
 @test
 def so_does_a_bundle():
-    for end_of_term in (replace_leader, elect_leader_again):
+    # At two leaders its requests would run again one by one, and not count.
+    for end_of_term in (lambda nodes: replace_leader(nodes, by_one=True), elect_leader_again):
         nodes = start()
         has_one_order(nodes[0])
         keys = [f"{{{key}}}own" for key in (NEAR, FAR)]
@@ -249,9 +252,10 @@ def nor_does_it_end_the_watch_of_another_client():
 def a_client_with_many_kept_requests_is_read_no_further():
     nodes = start(cores=1)
     count = 50_000
+    requests = encode("INCR", "n") * count
     with nodes[0].client(timeout=10 * PATIENCE) as c, nodes[0].client() as other:
         with cut_off(nodes):
-            sender = threading.Thread(target=send, args=(c, *[("INCR", "n")] * count))
+            sender = threading.Thread(target=c.send_raw, args=(requests,))
             sender.start()
         input_bytes = max(int(field[5:]) for field in other("CLIENT", "LIST").split() if field.startswith(b"qbuf="))
         assert input_bytes < 300_000, input_bytes

@@ -9,14 +9,16 @@ import time
 
 from bystanders import CALM, has_one_order
 from distributed_loads import multi
-from harness import PATIENCE, Client, Server, equal, long, main, test, wait_for
-from nodes import cluster, lead_all, leader_of, node_id, others, paused, raft
-from relay import Relay, follower_and_leader
+from harness import PATIENCE, Client, Server, equal, long, main, ports, test, wait_for
+from nodes import cluster, lead_all, lead_meta, leader_of, members, node, node_id, others, paused, raft, voters
+from relay import Relay, behind, follower_and_leader
 from resp import Closed, encode
 from slots import key_of
 
 A, B = key_of(0, 4), key_of(1, 4)
 TEXT = b"x" * 100_000
+# Nobody waits for a node whose link has been silent for longer than an election takes.
+LASTING_LINKS = {"cluster_election_timeout": 6000}
 UNLOCK = "redis.call('del', unpack(KEYS)) redis.call('publish', 'news', ARGV[1]) return 7"
 
 
@@ -92,7 +94,7 @@ def a_burst_of_a_transaction_or_a_script_arrives_whole():
 
 @test
 def publishers_wait_for_a_node_that_stands_still_for_a_moment():
-    nodes = start()
+    nodes = start(**LASTING_LINKS)
     slow, other = others(nodes, leader_of(nodes))
     with listener(slow) as c, other.client(timeout=10 * PATIENCE) as publisher, gets_numbers(c, 300):
         requests = iter(numbered(300))
@@ -106,7 +108,7 @@ def publishers_wait_for_a_node_that_stands_still_for_a_moment():
 
 @test
 def writes_wait_while_their_events_pile_up():
-    nodes = start(notify_keyspace_events="E$")
+    nodes = start(notify_keyspace_events="E$", **LASTING_LINKS)
     leader = leader_of(nodes)
     slow = others(nodes, leader)[0]
     with listener(slow, "__keyevent@0__:set") as c, leader.client(timeout=10 * PATIENCE) as writer, gets_numbers(c, 60):
@@ -231,6 +233,39 @@ def subscribers_are_closed_for_what_no_log_has():
         has_nothing_more(staying)
 
 
+def miss_a_script_of_the_lost_leader(make_copies_forget) -> None:
+    """The first message of a term doesn't reach one node, and is no longer kept when the leader is lost."""
+    options = {"partitions": 1, "cores": 1, **CALM}
+    successor, relays = node(**options), [Relay(ports.take()), Relay(ports.take())]
+    cut_off, leader = (behind(relay, successor, **options) for relay in relays)
+    for each in (successor, cut_off, leader):
+        wait_for("all vote", lambda each=each: voters(each, 3) and members(each, 3))
+        has_one_order(each)
+    lead_all(leader, 1)
+    lead_meta(successor)
+    with listener(cut_off) as c, leader.client(timeout=10 * PATIENCE) as publisher:
+        relays[0].shuns, relays[1].shuns = relays[1], relays[0]
+        for relay in relays:
+            relay.cut(tells_node=True)
+        publisher("SET", A, 1)
+        publisher("EVAL", UNLOCK, 1, A, "missed")
+        make_copies_forget(publisher)
+        leader.kill()
+        is_closed(c)
+
+
+@test
+def a_node_that_lacks_the_beginning_of_what_is_repeated_closes_its_subscribers():
+    script = "redis.call('incr', KEYS[1]) redis.call('publish', 'other', ARGV[1])"
+    miss_a_script_of_the_lost_leader(lambda publisher: publisher.pipeline([("EVAL", script, 1, A, 5 * TEXT)] * 10))
+
+
+@long
+@test(120)
+def so_does_one_that_lacks_a_message_too_old_to_be_repeated():
+    miss_a_script_of_the_lost_leader(lambda _: time.sleep(32))  # copies keep messages for 30 s
+
+
 @test
 def a_transaction_publishes_although_its_client_has_left():
     follower, leader, _ = relayed()
@@ -271,7 +306,7 @@ def a_new_leader_closes_subscribers_for_what_a_snapshot_has_hidden():
     successor, third = others(nodes, leader)
     with leader.client(timeout=10 * PATIENCE) as publisher, listener(third) as c:
         successor.kill()
-        equal(publisher("EVAL", UNLOCK, 1, A, "hidden"), 7)
+        equal(publisher.pipeline([("SET", A, 1), ("EVAL", UNLOCK, 1, A, "hidden")]), ["OK", 7])
         publisher.pipeline([("SET", A, 10 * TEXT)] * 5)
         publisher("DEBUG", "RELOAD")
         successor.start()

@@ -15,6 +15,21 @@ namespace holdfast::engine {
 
 using transport::Envelope;
 
+namespace {
+
+// The last message that was dropped leaves its place behind, as a loss of everything. So a node
+// that lacks it finds that out, even if it has nothing else of that term, or nothing else is
+// repeated.
+bool StandsForDropped(const LoggedMessages::Kept& kept) {
+  return kept.envelope.loss.everything && kept.envelope.place.term != 0;
+}
+
+LoggedMessages::Recent::iterator OldestToDrop(LoggedMessages::Recent* kept) {
+  return kept->begin() + (!kept->empty() && StandsForDropped(kept->front()) ? 1 : 0);
+}
+
+}  // namespace
+
 LoggedMessages::LoggedMessages(Partition* partition, PartitionHost* host, OpenBatch* batch)
     : partition_(partition), host_(host), batch_(batch) {
   // The host of a scratch partition is still being made.
@@ -140,12 +155,27 @@ void LoggedMessages::NoteGap() {
 }
 
 void LoggedMessages::Tick(int64_t now_ms) {
-  while (!kept_.empty() && now_ms - kept_.front().published_ms > kKeptMs) DropOldest();
+  const auto has_old_one = [this, now_ms] {
+    const auto oldest = OldestToDrop(&kept_);
+    return oldest != kept_.end() && now_ms - oldest->published_ms > kKeptMs;
+  };
+  while (has_old_one()) DropOldest();
 }
 
 void LoggedMessages::DropOldest() {
-  kept_bytes_ -= kept_.front().envelope.bytes();
-  kept_.pop_front();
+  const auto erase = [this](Recent::iterator one) {
+    kept_bytes_ -= one->envelope.bytes();
+    kept_.erase(one);
+  };
+  const auto oldest = OldestToDrop(&kept_);
+  const transport::LogPlace place = oldest->envelope.place;
+  if (place.term == 0 || place.of_events) return erase(oldest);
+  const Envelope dropped =
+      std::exchange(oldest->envelope,
+                    {.kind = Envelope::Kind::kLoss, .loss = {.everything = true}, .place = place});
+  kept_bytes_ += oldest->envelope.bytes();
+  kept_bytes_ -= dropped.bytes();
+  if (oldest != kept_.begin()) erase(kept_.begin());
 }
 
 }  // namespace holdfast::engine
