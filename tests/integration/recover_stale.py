@@ -20,12 +20,19 @@ A, B, C = (key_of(i, 3) for i in range(3))
 SLOW = {"flush_interval_ms": 3_600_000, "flush_max_bytes": "1mb", "cluster_snapshot_rate": "1mb", "rebalance": "no"}
 
 
+def write_old_values(c, followers: int) -> None:
+    """One by one, since a pipeline would tie the partitions' logs together as a transaction does."""
+    for key in (A, B, C):
+        c("SET", key, "old")
+    c("WAIT", followers, 0)
+
+
 def three_partitions(size: int, cores=3) -> list[Server]:
     """The first node leads them, and all have the keys."""
     nodes = ready(cluster(size=size, replication_factor=size, partitions=3, cores=cores, **SLOW))
     lead_all(nodes[0], 3)
     with nodes[0].client() as c:
-        c.pipeline([*(("SET", key, "old") for key in (A, B, C)), ("WAIT", size - 1, 0)])
+        write_old_values(c, size - 1)
     return nodes
 
 
@@ -177,7 +184,7 @@ def half_of_a_transaction_that_came_in_a_snapshot_is_told_of():
     leader, other, survivor = cluster(3, partitions=3, cores=1, cluster_election_timeout=8000, cluster_log_retention="1mb", rebalance="no")
     lead_all(leader, 3)
     with leader.client() as c:
-        c.pipeline([*(("SET", key, "old") for key in (A, B, C)), ("WAIT", 2, 0)])
+        write_old_values(c, 2)
         survivor.kill()
         c("MSET", A, "new", C, "new")
         outrun(c, A)
@@ -201,7 +208,7 @@ def half_of_a_transaction_behind_one_that_is_left_out_is_told_of():
     leader, other, survivor = cluster(3, partitions=3, cores=1, cluster_election_timeout=4000, rebalance="no")
     lead_all(leader, 3)
     with leader.client() as c:
-        c.pipeline([*(("SET", key, "old") for key in (A, B, C)), ("WAIT", 2, 0)])
+        write_old_values(c, 2)
         survivor.kill()
         c("MSET", B, "first", C, "first")
         c("MSET", A, "second", B, "second")

@@ -202,6 +202,7 @@ class CopiesQuestion final : public engine::ClientWait {
         !asks_one && under_way_ * counts_.size() > kMostAskers && counts_.size() > 1;
     engine::PartitionAskers askers(&Home());
     std::vector<engine::Task<>> questions;
+    bool has_asked = false;
     for (const auto& [partition, count] : counts_) {
       if (asks_one && partition != lacking_) continue;
       const int64_t of_commit = CopiesOfCommit(Home(), partition);
@@ -213,9 +214,15 @@ class CopiesQuestion final : public engine::ClientWait {
       const bool waits_for_more = !is_last_round_ && !takes_turns;
       const int64_t copies = waits_for_more ? std::max(wanted, of_commit) : of_commit;
       engine::InternalClient& asker = askers.Of(takes_turns ? counts_.begin()->first : partition);
-      questions.push_back(AskLeader(asker, partition, copies, slice_ms));
+      has_asked = true;
+      if (!takes_turns) {
+        questions.push_back(AskLeader(asker, partition, copies, slice_ms));
+        continue;
+      }
+      // Questions that wait in that asker would take most of the memory that it saves.
+      co_await AskLeader(asker, partition, copies, slice_ms);
+      if (!GoesOn() || map_epoch_ != Home().engine().map().epoch()) break;
     }
-    const bool has_asked = !questions.empty();
     co_await engine::All(std::move(questions));
     // Each round takes a turn at least, and a moment more when a partition has no leader.
     if (has_failed_ || !has_asked) co_await engine::Sleep(Home(), has_failed_ ? kPauseMs : 0);
