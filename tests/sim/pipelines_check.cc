@@ -24,14 +24,18 @@ bool Appends(const Request& request) {
 }  // namespace
 
 void Pipelines::Violation(const std::string& what, const Asked& asked) {
-  std::string text = what + "\n ";
-  const Request& request = asked.request;
-  if (!request.once.empty()) text += " ONCE PX " + std::to_string(request.keep_ms);
-  for (const Command& command : request.commands) {
-    for (const std::string& word : command) text += " " + word;
+  std::string text = what;
+  for (const Asked& one : asked_) {
+    if (one.first != asked.first) continue;
+    text += &one == &asked ? "\n >" : "\n  ";
+    if (!one.request.once.empty()) text += " ONCE PX " + std::to_string(one.request.keep_ms);
+    for (const Command& command : one.request.commands) {
+      for (const std::string& word : command) text += " " + word;
+    }
+    text += ", from " + std::to_string(one.start_us) + " to " + std::to_string(one.end_us) +
+            " us: " + one.reply.ToText();
   }
-  report_->Violation(text + ", from " + std::to_string(asked.start_us) + " to " +
-                     std::to_string(asked.end_us) + " us: " + asked.reply.ToText());
+  report_->Violation(text);
 }
 
 void Pipelines::Check() {
