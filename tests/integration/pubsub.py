@@ -656,7 +656,7 @@ def a_transaction_that_is_aborted_publishes_nothing():
 
 @test
 def what_is_not_committed_is_not_published():
-    nodes = cluster(partitions=1)
+    nodes = cluster(partitions=1, cluster_retry_timeout=5000)  # after 15 s without a leader it closes its subscribers
     leader = leader_of(nodes)
     with leader.client() as c, leader.client(resp=3) as listener, leader.client() as publisher:
         subscribed(listener, "c")

@@ -33,7 +33,7 @@ class Clients {
     virtual void SendRequests(raft::NodeId node, const std::vector<Request>& requests,
                               const engine::ReplyAddress& address) = 0;
     virtual raft::NodeId AnyNode() = 0;
-    // Whether some entry that is final by now has this text.
+    // Whether what is final of the logs by now has this text.
     virtual bool IsInFinalEntry(std::string_view text) const = 0;
     // The node that this one takes for the partition's leader.
     virtual raft::NodeId LeaderAt(raft::NodeId node, uint32_t partition) = 0;

@@ -270,6 +270,19 @@ bool Truth::Advance(uint32_t partition) {
   return true;
 }
 
+std::string_view Truth::FinalOfOpenEntry(uint32_t partition) const {
+  const Group& group = groups_[partition];
+  if (group.states.size() > group.entries.size()) return {};
+  const std::string_view payload = Bytes(group.entries[group.states.size() - 1]);
+  size_t final_bytes = payload.size();
+  const auto judge = [&](size_t offset, const std::vector<data::Place>& needs) {
+    const bool is_final = board_.StatusOf(needs) == txn::CommitStatus::kKept;
+    if (!is_final) final_bytes = std::min(final_bytes, offset);
+    return Status::Ok();
+  };
+  return data::ForEachPart(payload, judge).ok() ? payload.substr(0, final_bytes) : "";
+}
+
 void Truth::MindEnd(uint32_t partition) {
   Group& group = groups_[partition];
   group.is_sealed = true;

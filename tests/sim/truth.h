@@ -47,6 +47,8 @@ class Truth {
   const std::map<uint64_t, std::string_view>& FinalPayloads(uint32_t partition) const {
     return groups_[partition].payloads;
   }
+  // What is final already of the first committed entry that isn't as a whole; may be empty.
+  std::string_view FinalOfOpenEntry(uint32_t partition) const;
   // The hash of the Dump after a final entry.
   std::optional<uint64_t> StateAt(uint32_t partition, uint64_t index) const {
     const std::vector<uint64_t>& states = groups_[partition].states;

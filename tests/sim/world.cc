@@ -399,6 +399,8 @@ bool World::IsInFinalEntry(std::string_view text) const {
     for (const auto& [index, payload] : truth_->FinalPayloads(partition)) {
       if (payload.contains(text)) return true;
     }
+    // Its transaction may have been answered by the entry of another partition.
+    if (truth_->FinalOfOpenEntry(partition).contains(text)) return true;
   }
   return false;
 }
