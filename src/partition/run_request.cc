@@ -51,10 +51,12 @@ void RunCommands(Partition* partition, const PeerRequest& request, const Origin&
   for (const WatchedKey& key : request.watched) partition->Unwatch(key.db, key.key);
   if (result.suspended) {
     auto answer = [partition, kind, place = origin.place, address = std::string(origin.address),
-                   observer, done = std::move(done)](const ExecResult& ended,
-                                                     std::vector<std::string> late) mutable {
-      AnswerRouter(partition, kind, ended, OutcomeOf(ended, std::move(late)), {place, address},
-                   observer, std::move(done));
+                   asks_reads = request.asks_reads, observer, done = std::move(done)](
+                      const ExecResult& ended, std::vector<std::string> late) mutable {
+      PeerReply reply = OutcomeOf(ended, std::move(late));
+      reply.read_nothing = asks_reads && ended.read_nothing;
+      AnswerRouter(partition, kind, ended, std::move(reply), {place, address}, observer,
+                   std::move(done));
     };
     return partition->runs().WhenOver(std::move(answer), &origin);
   }

@@ -471,6 +471,10 @@ def at_a_follower_nothing_is_told_late_or_twice():
         reader("GET", "b")
         writer("SET", "b", i)
         equal(told(reader), [["b"]])
+    # A script that lets others run meanwhile.
+    reader("EVAL", "for i = 1, 3e6 do end " + script, 1, "b", "SET", "slow")
+    writer("SET", "b", "x")
+    equal(told(reader), [])
     # In a transaction, and by another node.
     writer.pipeline([("MULTI",), ("SET", "a", 1), ("EXEC",)])
     equal(told(reader), [["a"]])
