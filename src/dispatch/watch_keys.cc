@@ -110,7 +110,8 @@ void WatchKeys(Client* client, Args args) {
   std::vector<std::vector<WatchedKey>> elsewhere;
   for (auto& [number, keys] : wanted) {
     Partition* const partition = FindPartitionToWatch(*client, number);
-    if (partition == nullptr || partition->latches().ObstacleOfWatches(keys).has_value()) {
+    if (partition == nullptr || partition->latches().ObstacleOfWatches(keys).has_value() ||
+        !partition->IsOpen(partition->GateOfWatch(keys))) {
       elsewhere.push_back(std::move(keys));
       continue;
     }

@@ -607,6 +607,16 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
   return watches_.Watch(db, key, kWatchedMissing | revisions_->last());
 }
 
+Gate Partition::GateOfWatch(std::span<const WatchedKey> keys) const {
+  const raft::Membership& members = replica_->group().membership();
+  if (members.voters.size() + members.learners.size() == 1) return {};
+  uint64_t index = all_touched_;
+  for (const WatchedKey& one : keys) {
+    index = std::max(index, touched_.Find(keyspace_->Hash(one.key).hash, commit_index_));
+  }
+  return {.index = index > commit_index_ ? index : 0};
+}
+
 void Partition::NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t now_ns) {
   const Config& config = host_->config();
   if (is_new) eviction_.NoteNewKey(db, *object);

@@ -210,6 +210,9 @@ class Partition : public replica::StateMachine {
                                 std::shared_ptr<LocalTxn> local_txn = nullptr);
   // WATCH. Returns the revision to compare at EXEC.
   uint64_t Watch(uint32_t db, std::string_view key);
+  // What the reply to a WATCH of these keys waits for. Their last changes have to be final, or a
+  // read of another node's copy could show older values than those that are watched.
+  Gate GateOfWatch(std::span<const WatchedKey> keys) const;
   void Unwatch(uint32_t db, std::string_view key) { watches_.Unwatch(db, key); }
   // The last id that the stream has given out as far as is known to be committed here, whichever
   // node leads; perhaps an earlier one. 0-0 when there is no such stream; nothing when its value

@@ -92,12 +92,14 @@ void RunRequest(Partition* partition, const PeerRequest& request, const Origin& 
       RunCommands(partition, request, origin, observer, std::move(done));
       return;
     case PeerRequestType::kWatch: {
-      // EXEC compares the revisions where the keys are watched, so nothing has to be confirmed.
+      // EXEC compares the revisions where the keys are watched, so it needs no read round.
       PeerReply reply;
       for (const WatchedKey& key : request.watched) {
         reply.revisions.push_back(partition->Watch(key.db, key.key));
       }
-      done(std::move(reply));
+      partition->WaitAt(partition->GateOfWatch(request.watched),
+                        std::make_unique<ReplyWaiter>(std::move(reply), /*is_write=*/false,
+                                                      RetryState::Kind(), std::move(done)));
       return;
     }
     case PeerRequestType::kUnwatch:

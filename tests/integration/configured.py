@@ -200,7 +200,7 @@ def all_nodes_evict_by_one_policy():
 
 @test
 def config_rewrite_is_no_edit():
-    server = node(config=file_of("maxmemory: 100mb"))
+    server = node(config=file_of("maxmemory: 100mb"), cluster_election_timeout=400)  # a start waits 2 s for a leader
     with server.client() as c:
         c("CONFIG", "SET", "maxmemory", "200mb")
         c("CONFIG", "REWRITE")

@@ -3,9 +3,11 @@
 
 # also under: asan tsan
 
+import time
+
 from bystanders import CALM
 from distributed_loads import multi
-from harness import PATIENCE, Client, Server, equal, main, scaled, test, wait_for
+from harness import PATIENCE, Client, Server, equal, main, scaled, test, wait_for, working
 from nodes import cluster, lead_all, paused
 from slots import key_of
 
@@ -45,6 +47,24 @@ def commands_transactions_and_scripts_that_only_read():
         for requests in ([("EVAL", READ, 1, "a")], [("TOUCH", "a")], multi(("GET", "a"), ("INCR", "b"))):
             equal(by_copy(c, *requests), "forwarded", str(requests))
         assert "Write commands are not allowed" in c.error("EVAL_RO", "return redis.call('del', KEYS[1])", 1, "a")
+
+
+@test
+def no_read_is_older_than_what_was_watched():
+    leader, follower, _ = start()
+    with leader.client() as writer, follower.client() as reader:
+
+        def increment() -> None:
+            writer("INCR", "n")
+            time.sleep(0.002)  # so that some transactions succeed
+
+        with working(increment):
+            for watcher in (reader, follower.client(), leader.client()):
+                for _ in range(scaled(300)):
+                    watcher("WATCH", "n")
+                    seen = reader("GET", "n")
+                    assert watcher.pipeline(multi(("GET", "n")))[-1] in (None, [seen]), seen
+        assert int(reader.info("stats")["follower_reads"]) > 0
 
 
 @test

@@ -17,8 +17,6 @@ from slots import key_of
 
 A, B = key_of(0, 4), key_of(1, 4)
 TEXT = b"x" * 100_000
-# Nobody waits for a node whose link has been silent for longer than an election takes.
-LASTING_LINKS = {"cluster_election_timeout": 6000}
 UNLOCK = "redis.call('del', unpack(KEYS)) redis.call('publish', 'news', ARGV[1]) return 7"
 
 
@@ -94,7 +92,7 @@ def a_burst_of_a_transaction_or_a_script_arrives_whole():
 
 @test
 def publishers_wait_for_a_node_that_stands_still_for_a_moment():
-    nodes = start(**LASTING_LINKS)
+    nodes = start()
     slow, other = others(nodes, leader_of(nodes))
     with listener(slow) as c, other.client(timeout=10 * PATIENCE) as publisher, gets_numbers(c, 300):
         requests = iter(numbered(300))
@@ -108,16 +106,17 @@ def publishers_wait_for_a_node_that_stands_still_for_a_moment():
 
 @test
 def writes_wait_while_their_events_pile_up():
-    nodes = start(notify_keyspace_events="E$", **LASTING_LINKS)
+    nodes = start(notify_keyspace_events="Em")
     leader = leader_of(nodes)
     slow = others(nodes, leader)[0]
-    with listener(slow, "__keyevent@0__:set") as c, leader.client(timeout=10 * PATIENCE) as writer, gets_numbers(c, 60):
-        requests = iter([("SET", b"%d %s" % (i, 10 * TEXT), 1) for i in range(60)])
+    # Misses make events quickly, which matters: a node that stands still is awaited for four seconds.
+    misses = "for i = 0, 39 do redis.call('exists', i .. ' ' .. ARGV[1]) end"
+    with listener(slow, "__keyevent@0__:keymiss") as c, leader.client(timeout=10 * PATIENCE) as writer, gets_numbers(c, 40):
         with paused(slow):
-            send_until_held(writer, requests)
+            writer("EVAL", misses, 0, 10 * TEXT)
+            writer.send("SET", "k", 1)
+            assert writer.is_silent(0.5)
         equal(writer.read(), "OK")
-        for request in requests:
-            writer(*request)
 
 
 @test

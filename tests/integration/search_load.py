@@ -3,6 +3,7 @@
 
 # also under: asan tsan
 
+import contextlib
 import itertools
 import json
 import random
@@ -12,7 +13,7 @@ import time
 from distributed_loads import KEYS, apart, transaction
 from harness import SANITIZER, SLOWNESS, Client, ReplyError, Server, equal, long, main, sanitized, scaled, skip_part, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, node_id, others, paused, raft
-from resp import encode
+from resp import Closed, encode
 from search_model import calls, info
 
 WORDS = [f"w{random.getrandbits(30):x}" for _ in range(20_000)]
@@ -265,7 +266,8 @@ def searches_of_clients_that_may_have_left_get_little_time():
         each.socket.shutdown(socket.SHUT_WR)
     wait_for("they have begun", lambda: info(c, "i")["number_of_uses"] >= uses + len(closed))
     equal(c(*slow_search(scaled(100))), [0])  # they take none of the places, and little time
-    assert not closed[0].has_reply()
+    with contextlib.suppress(Closed):  # as such connections are after 5 s
+        equal(closed[0].read() if closed[0].has_reply() else "no reply", "no reply")
     c("CLIENT", "KILL", "TYPE", "normal")
 
     endless, half_closed = server.client(), server.client()
