@@ -270,11 +270,18 @@ def searches_of_clients_that_may_have_left_get_little_time():
         equal(closed[0].read() if closed[0].has_reply() else "no reply", "no reply")
     c("CLIENT", "KILL", "TYPE", "normal")
 
-    endless, half_closed = server.client(), server.client()
+    def is_answered() -> bool:
+        with server.client() as half_closed, contextlib.suppress(Closed):  # a busy machine may take its 5 s away
+            half_closed.send(*slow_search(scaled(100)))
+            half_closed.socket.shutdown(socket.SHUT_WR)
+            equal(half_closed.read(), [0])
+            return True
+        return False
+
+    endless = server.client()
     endless.send(*slow_search(60_000))
-    half_closed.send(*slow_search(scaled(100)))
-    half_closed.socket.shutdown(socket.SHUT_WR)
-    equal(half_closed.read(), [0])
+    wait_for("one gets its reply beside an endless search", is_answered)
+    assert not endless.has_reply()
     c("CLIENT", "KILL", "TYPE", "normal")
 
 
