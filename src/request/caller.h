@@ -4,6 +4,7 @@
 
 #include <bit>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -16,6 +17,7 @@ namespace holdfast::engine {
 
 struct MomentStep;
 struct Once;
+struct Sender;
 
 // The place of a reply on any core of this node.
 struct ReplyAddress {
@@ -133,6 +135,10 @@ struct Caller {
   const Once* once = nullptr;
   const MomentStep* moment = nullptr;  // valid while the command runs; null: it simply runs
   NamedAttempt attempt;                // of a request that another node has sent
+  // For a script from there without such a name: these of its PeerRequest, by which it is known to
+  // be given up if it starts over. Valid while the command runs.
+  const std::shared_ptr<const Sender>* sender = nullptr;
+  uint64_t losses = 0;
 
   // It has been let in: no lack of room ends it, nor a key that has got another type.
   bool waits_already() const { return retry || has_waited; }

@@ -387,6 +387,11 @@ Caller PeerRequest::MakeCaller() const {
   if (once.has_value()) caller.once = &*once;
   if (moment.has_value()) caller.moment = &*moment;
   if (origin != 0) caller.attempt = attempt();
+  const auto runs_script = [](const PeerCommand& one) { return RunsScript(*one.command); };
+  if (origin == 0 && sender != nullptr && std::ranges::any_of(commands, runs_script)) {
+    caller.sender = &sender;
+    caller.losses = losses;
+  }
   return caller;
 }
 

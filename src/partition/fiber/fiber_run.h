@@ -35,12 +35,14 @@ class OwnedCaller {
         name_(caller.name),
         acl_user_(caller.acl_user),
         once_(caller.once == nullptr ? Once() : *caller.once),
-        moment_(caller.moment == nullptr ? MomentStep() : *caller.moment) {
+        moment_(caller.moment == nullptr ? MomentStep() : *caller.moment),
+        sender_(caller.sender == nullptr ? nullptr : *caller.sender) {
     caller_.address = address_;
     caller_.name = name_;
     caller_.acl_user = acl_user_;
     if (caller.once != nullptr) caller_.once = &once_;
     if (caller.moment != nullptr) caller_.moment = &moment_;
+    if (caller.sender != nullptr) caller_.sender = &sender_;
   }
   OwnedCaller(const OwnedCaller&) = delete;
   OwnedCaller& operator=(const OwnedCaller&) = delete;
@@ -54,6 +56,7 @@ class OwnedCaller {
   const std::string acl_user_;
   const Once once_;
   const MomentStep moment_;
+  const std::shared_ptr<const Sender> sender_;
 };
 
 // How far a run is. It may end in each of these phases, and goes on only as drawn:

@@ -98,6 +98,8 @@ void LongRuns::RestartOnAll() {
   host_->NoteWideScript(ended->request());
   PeerRequest request;
   request.SetCaller(caller);
+  if (caller.sender != nullptr) request.sender = *caller.sender;
+  request.losses = caller.losses;
   request.asks_reads = caller.asks_reads || caller.reader != 0;
   request.partition = partition_->id();
   request.type = caller.in_transaction ? PeerRequestType::kMultiPartitionExec

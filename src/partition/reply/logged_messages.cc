@@ -163,7 +163,7 @@ void LoggedMessages::Tick(int64_t now_ms) {
 }
 
 void LoggedMessages::DropOldest() {
-  const auto erase = [this](Recent::iterator one) {
+  const auto erase = [this](const Recent::iterator& one) {
     kept_bytes_ -= one->envelope.bytes();
     kept_.erase(one);
   };
