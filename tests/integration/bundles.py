@@ -150,8 +150,8 @@ COUNTING = [*(("INCR", key) for key in KEYS), ("GET", A), ("SETNX", A, 7), ("INC
 COUNTED = [1, 1, 1, 1, b"1", 0, 2]
 
 
-@test
-def a_bundle_whose_replies_are_lost_gets_them_from_the_log():
+def lose_replies_of_a_bundle() -> int:
+    """Returns the number of requests that were bundled."""
     server, leader, relay = follower_and_leader(rebalance="no", **CALM)
     for each in (server, leader):
         has_one_order(each)
@@ -163,7 +163,13 @@ def a_bundle_whose_replies_are_lost_gets_them_from_the_log():
         leader.kill()
         equal(c.read_n(len(COUNTED)), COUNTED)
         equal(c("MGET", *KEYS), [b"2", b"1", b"1", b"1"])
-        assert counted(server) > 0  # its leader ends a bundle after 5 ms
+        return counted(server)
+
+
+@test(180)
+def a_bundle_whose_replies_are_lost_gets_them_from_the_log():
+    # The replies have to be right each time. A leader that is slow ends a bundle early.
+    assert any(lose_replies_of_a_bundle() == len(COUNTED) for _ in range(3))
 
 
 if __name__ == "__main__":

@@ -58,12 +58,18 @@ def no_read_is_older_than_what_was_watched():
             writer("INCR", "n")
             time.sleep(0.002)  # so that some transactions succeed
 
+        def commits(watcher: Client) -> bool:
+            watcher("WATCH", "n")
+            seen = reader("GET", "n")
+            replies = watcher.pipeline(multi(("GET", "n")))[-1]
+            assert replies in (None, [seen]), seen
+            return replies is not None
+
         with working(increment):
             for watcher in (reader, follower.client(), leader.client()):
                 for _ in range(scaled(300)):
-                    watcher("WATCH", "n")
-                    seen = reader("GET", "n")
-                    assert watcher.pipeline(multi(("GET", "n")))[-1] in (None, [seen]), seen
+                    commits(watcher)
+                wait_for("a transaction commits", lambda watcher=watcher: commits(watcher), timeout=30)
         assert int(reader.info("stats")["follower_reads"]) > 0
 
 

@@ -145,10 +145,10 @@ def those_that_become_final_get_their_replies():
     check_all_kinds(elect_leader_again, "answered")
 
 
-@test
+@test(180)
 def so_does_a_bundle():
-    # At two leaders its requests would run again one by one, and not count.
-    for end_of_term in (lambda nodes: replace_leader(nodes, by_one=True), elect_leader_again):
+    def is_answered_whole(end_of_term) -> bool:
+        """The replies have to be right each time. A leader that is slow ends a bundle early."""
         nodes = start()
         has_one_order(nodes[0])
         keys = [f"{{{key}}}own" for key in (NEAR, FAR)]
@@ -158,7 +158,11 @@ def so_does_a_bundle():
             end_of_term(nodes)
             equal(c.read_n(4), [1, 1, 2, 2])
             equal(c("MGET", *keys), [b"2", b"2"])
-            assert int(c.info("stats")["bundled_requests"]) > 0  # its leader ends a bundle after 5 ms
+            return c.info("stats")["bundled_requests"] == "4"
+
+    # At two leaders its requests would run again one by one, and not count.
+    for end_of_term in (lambda nodes: replace_leader(nodes, by_one=True), elect_leader_again):
+        assert any(is_answered_whole(end_of_term) for _ in range(3))
 
 
 @test
