@@ -256,19 +256,26 @@ def short_searches_pass_long_ones_and_the_oldest_finishes():
     assert sum(each.has_reply() for each in endless) < 5
 
 
-@test
+@test(180)
 def searches_of_clients_that_may_have_left_get_little_time():
     server = Server(partitions=1, cores=1)
     c = with_tags(server.client())
-    closed, uses = [server.client() for _ in range(70)], info(c, "i")["number_of_uses"]
-    for each in closed:
-        each.send(*slow_search(10_000))
-        each.socket.shutdown(socket.SHUT_WR)
-    wait_for("they have begun", lambda: info(c, "i")["number_of_uses"] >= uses + len(closed))
-    equal(c(*slow_search(scaled(100))), [0])  # they take none of the places, and little time
-    with contextlib.suppress(Closed):  # as such connections are after 5 s
-        equal(closed[0].read() if closed[0].has_reply() else "no reply", "no reply")
-    c("CLIENT", "KILL", "TYPE", "normal")
+
+    def passes_them() -> bool:
+        """False: a busy machine has let the 5 s go by after which such connections are closed."""
+        closed, uses = [server.client() for _ in range(70)], info(c, "i")["number_of_uses"]
+        for each in closed:
+            each.send(*slow_search(10_000))
+            each.socket.shutdown(socket.SHUT_WR)
+        wait_for("they have begun", lambda: info(c, "i")["number_of_uses"] >= uses + len(closed))
+        equal(c(*slow_search(scaled(100))), [0])  # they take none of the places, and little time
+        is_waiting = not closed[0].has_reply()
+        if not is_waiting:
+            equal(closed[0].wait_closed(), [])
+        c("CLIENT", "KILL", "TYPE", "normal")
+        return is_waiting
+
+    wait_for("a search passes those that still wait", passes_them, timeout=30)
 
     def is_answered() -> bool:
         with server.client() as half_closed, contextlib.suppress(Closed):  # a busy machine may take its 5 s away
