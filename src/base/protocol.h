@@ -32,5 +32,7 @@ inline constexpr uint16_t kProtocolWithWholeCopies = 8;
 // What makes a cluster answer as one Redis would: the order of a connection's requests, reads of
 // one moment, and messages without gaps.
 inline constexpr uint16_t kProtocolWithOneOrder = 8;
+// Nodes answer for the read rounds of several partitions at once (partition/reply/shared_rounds.h).
+inline constexpr uint16_t kProtocolWithSharedRounds = 8;
 
 }  // namespace holdfast

@@ -58,7 +58,7 @@ bool IsQueueForCopy(const Client& client) {
 void AskPartition(const Client& client, uint32_t id) {
   const Patience patience = client.readonly ? Patience::kLong : Patience::kBrief;
   Core* const home = client.core;
-  home->AtPartition(id, [home, id, patience, asking = client.id](Core& there) {
+  const auto ask = [home, id, patience, asking = client.id](CoreState& there) {
     there.FindPartition(id)->reads().WhenCurrent(
         patience, [&there, home, id, asking](bool is_current) {
           const auto tell = [id, asking, is_current](Core& core) {
@@ -70,7 +70,11 @@ void AskPartition(const Client& client, uint32_t id) {
           if (&there == home) return there.AtOwner(tell);
           there.Post(home->number(), [home, tell] { tell(*home); });
         });
-  });
+  };
+  // Under the lock, the round can be shared with those of other cores.
+  const uint32_t core = home->engine().map().Get(id).core;
+  CoreState* const locked = core == home->number() ? nullptr : home->TryLockCore(core);
+  locked != nullptr ? ask(*locked) : home->AtPartition(id, ask);
 }
 
 // `ids`: the next request's partition comes first.

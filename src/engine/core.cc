@@ -36,7 +36,10 @@ Core::Core(Engine* engine, uint32_t number, const Config& config)
   persister_ = std::make_unique<Persister>(this);
   forwarding_ = std::make_unique<Forwarding>(MakeRouteHost(this), this, number);
   snapshots_ = std::make_unique<Snapshots>(this);
-  durable_ = std::make_unique<net::Notifier>(&loop_, [this] { replicas_->OnDurable(); });
+  durable_ = std::make_unique<net::Notifier>(&loop_, [this] {
+    replicas_->OnDurable();
+    CommitForOthers();
+  });
   listeners_ = {&tracking_, &changed_keys()};
 }
 
@@ -101,16 +104,8 @@ void Core::Run() { loop_.Run(); }
 bool Core::TurnEnd() {
   if (const int64_t at_ms = TakeDeferredTickMs(); at_ms != 0) ArmTick(at_ms);
   if (!to_resume_.empty()) ResumeAll(&to_resume_);
-  // To other nodes only the core itself can send.
-  if (transport_ == nullptr) {
-    if (core_lock_.has_value()) core_lock_->Propose();
-    for (const uint32_t core : auto(to_wake_)) {
-      if (TryLockCore(core) == nullptr) continue;
-      core_lock_->Propose();
-      std::erase(to_wake_, core);  // the end of the lock enters it again if work is left
-    }
-  }
-  ReleaseCoreLock();
+  EndTurnsOfOthers();
+  if (transport_ != nullptr) AskForSharedRounds();
   const bool tells_waiting = EndPartitionTurns();
   if (log_->Start(MayWaitForDisk())) loop_.RequestErrand();
   forwarding_->TurnEnd();
@@ -262,6 +257,8 @@ void Core::ArmTick(int64_t at_ms) {
 void Core::Tick() {
   tick_at_ms_ = 0;
   replicas_->Tick();
+  // The thread that was to commit here may be busy with a long command.
+  if (transport_ == nullptr) replicas_->OnDurable();
   const int64_t now_ms = clock().MonotonicMs();
   int64_t next = now_ms + std::max<int64_t>(1, 1000 / config_.hz);
   if (replicas_->NeedsTicks()) next = now_ms + 10;
@@ -303,6 +300,11 @@ void Core::Tick() {
 
 bool Core::MayConfirm(uint32_t partition) {
   return persister_->TakesMore(FindPartition(partition));
+}
+
+void Core::Testify(uint32_t partition, const raft::Group& group) {
+  const SlotMap::Row* const row = transport_ == nullptr ? nullptr : engine_->map().Find(partition);
+  if (row != nullptr) row->standing->NoteTestimony(group.testimony());
 }
 
 void Core::RunAfter(uint64_t ms, absl::AnyInvocable<void()> task) {

@@ -14,6 +14,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <list>
 #include <map>
@@ -225,6 +226,10 @@ class Core final : private CoreLoop,
   }
   // Wakes another core's thread at the end of this turn, since a core lock has left work there.
   void WakeLater(uint32_t core);
+  // For the cores whose turns it ends (engine/core_for_others.cc): the rounds that it will ask for,
+  // and what it has to commit when the log has reached a ticket.
+  SharedRounds& shared_rounds() { return shared_rounds_; }
+  void CommitLater(uint32_t core, uint64_t ticket) { proposed_.push_back({ticket, core}); }
   // Called between two requests: yields to threads that wait for this core, or for a core that it
   // has locked. `requests`: how many have run since the last call.
   void YieldToCoreLocks(uint32_t requests = 1) {
@@ -256,9 +261,20 @@ class Core final : private CoreLoop,
   bool TurnEnd();
   void ReleaseContendedCoreLock();
   void WakeUnlockedCores();
+  // ---- core_for_others.cc
+  void EndTurnsOfOthers();
+  // Calls `commit` in the place of that core's thread. False, with nothing done: only that one can.
+  bool TryCommitFor(Core* there, absl::FunctionRef<void()> commit);
+  void CommitForOthers();
+  // Partitions have committed more, which those of other cores may wait for.
+  void TellWaitingCores();
+  void AskForSharedRounds();
+  Status OnAskRounds(transport::PeerLink& link, std::string_view question);
+  Status OnRounds(raft::NodeId from, std::string_view answer);
   // ---- replica::MessageSink
   void Send(uint32_t partition, const raft::Message& message) override;
   bool MayConfirm(uint32_t partition) override;
+  void Testify(uint32_t partition, const raft::Group& group) override;
   // ---- transport::PeerHandler
   void OnUp(transport::PeerLink& link) override;
   void OnClock(transport::PeerLink& link, uint64_t clock) override;
@@ -316,6 +332,12 @@ class Core final : private CoreLoop,
   std::optional<engine::CoreLock> core_lock_;  // the lock that this core holds on others
   bool brief_core_lock_ = false;               // the lock is from TryLockCore
   std::vector<uint32_t> to_wake_;              // other cores' numbers, without duplicates
+  struct Proposed {
+    uint64_t ticket;
+    uint32_t core;
+  };
+  std::deque<Proposed> proposed_;  // see CommitLater; in the order of the tickets
+  SharedRounds shared_rounds_;
   // The requests that may run before a contended lock is released. With fewer, no core gets
   // anything done when all requests are multi-partition.
   static constexpr uint32_t kRequestsPerCoreLock = 128;

@@ -52,8 +52,8 @@ bool CoreLock::contended() const {
   });
 }
 
-void CoreLock::Propose() {
-  for (const uint32_t number : cores_) home_->engine().core(number).ProposeUnderCoreLock();
+void CoreLock::EndTurns() {
+  for (const uint32_t number : cores_) home_->engine().core(number).EndTurnUnderCoreLock();
 }
 
 CoreLock::~CoreLock() {

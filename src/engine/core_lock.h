@@ -2,7 +2,7 @@
 // request on the partitions of all of them atomically.
 //
 //     core 0   ──turn── CoreLock{1,2} ──the request── ~CoreLock ──turn goes on──
-//     core 1   ──turn──┐                                       ┌─turn: opens gates, see Propose
+//     core 1   ──turn──┐                                       ┌─turn: what EndTurns has left
 //     core 2   (waits) ┘     only core 0 uses their state      └─turn
 //
 // The threads of the locked cores wait for as long as the request takes. Requests of one turn that
@@ -34,10 +34,9 @@ class CoreLock {
   bool Has(std::span<const uint32_t> cores) const;
   // Whether another thread waits for one of the locked cores.
   bool contended() const;
-  // Proposes the changes on the locked cores now, at the end of the locking core's turn, so that
-  // they reach the log before those cores' threads wake up. If the lock ends earlier, those threads
-  // propose.
-  void Propose();
+  // Does now, at the end of the locking core's turn, what it can of the ends of the locked cores'
+  // turns, so that their threads needn't wake up for it. If the lock ends earlier, they do it.
+  void EndTurns();
   CoreLock(const CoreLock&) = delete;
   CoreLock& operator=(const CoreLock&) = delete;
 

@@ -18,6 +18,12 @@ void Core::OnItem(transport::PeerLink& link, transport::ItemKind kind, std::stri
     case kRaft:
       status = OnRaftItem(link.node(), bytes);
       break;
+    case kAskRounds:
+      status = OnAskRounds(link, bytes);
+      break;
+    case kRounds:
+      status = OnRounds(link.node(), bytes);
+      break;
     case kSnapshot:
       status = OnSnapshotItem(link.node(), bytes);
       break;

@@ -65,11 +65,9 @@ bool CoreState::EndPartitionTurns() {
   return tells_waiting;
 }
 
-void CoreState::TellWaitingCores() {
-  for (uint32_t i = 0; i < engine_->cores(); ++i) {
-    CoreState* there = &engine_->core(i);
-    if (there != this && there->wants_commits_) Post(i, [there] { there->ResolveMore(); });
-  }
+void CoreState::TellWaiting() {
+  CoreState* const teller = is_acted_for_ ? at_work_ : this;
+  teller->tells_waiting_ = true;
 }
 
 void CoreState::FlushOutboxes() {
@@ -102,11 +100,6 @@ void CoreState::BeginCoreLock(Core* locker) {
   wall_turn_ = UINT64_MAX;  // the last turn may be long ago
 }
 
-void CoreState::ProposeUnderCoreLock() {
-  std::erase_if(turn_end_, [](Partition* partition) { return partition->ProposeEarly(); });
-  replicas_->EndTurn();
-}
-
 bool CoreState::EndCoreLock() {
   at_work_ = owner_;
   revisions_.Publish();
@@ -131,7 +124,10 @@ void CoreState::WaitsForOthers(Partition* partition) {
   resolving_.push_back(partition);
   // Others look at this after they have told the board. One of them may have done that
   // a moment ago, so the partition looks once more.
-  if (!wants_commits_.exchange(true) || locked_by_other()) {
+  const bool is_known = wants_commits_.exchange(true);
+  if (is_acted_for_) {
+    if (!is_known) TellWaiting();  // that thread looks, at the end of its turn
+  } else if (!is_known || locked_by_other()) {
     Post(number_, [this] { ResolveMore(); });
   }
 }

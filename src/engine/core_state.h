@@ -14,6 +14,7 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/functional/function_ref.h>
 
 #include <algorithm>
 #include <array>
@@ -80,9 +81,18 @@ class CoreState : public PartitionHost {
 
   // ---- For CoreLock, on the thread that has acquired the turn lock.
   void BeginCoreLock(Core* locker);
-  void ProposeUnderCoreLock();
   // Returns whether the holder has left work for the core's own thread.
   bool EndCoreLock();
+
+  // ---- For the holder of the core lock, so that the core's thread can sleep on;
+  // core_for_others.cc.
+  void EndTurnUnderCoreLock();
+  // Whether the owner is between two turns, and has nothing to send that a reply could overtake.
+  bool IsOwnerIdle() const;
+  // Whether it is, and also no commit of its partitions needs it.
+  bool MayCommitForOwner() const;
+  // Calls `work`, which may open gates, and sends what that has posted. REQUIRES: IsOwnerIdle.
+  void ActForOwner(absl::FunctionRef<void()> work);
 
   // ---- Partitions.
   // The core's partitions, including sealed parents and unstarted children (SlotMap::Serves).
@@ -195,7 +205,8 @@ class CoreState : public PartitionHost {
   std::shared_ptr<std::string> BufferOf(std::string_view argument) final;
   void NeedsTurnEnd(Partition* partition) final;
   void WaitsForOthers(Partition* partition) final;
-  void TellWaiting() final { tells_waiting_ = true; }
+  void TellWaiting() final;
+  bool may_commit() const final { return !locked_by_other() || is_acted_for_; }
   std::vector<Partition*> AllPartitions() final;
   void SessionEnded(const data::SessionId& session) final;
   const Command* FindCommand(Args args) const final;
@@ -244,7 +255,11 @@ class CoreState : public PartitionHost {
   // Has the partitions propose the turn's batches, and hands those to the log. Returns whether a
   // partition has committed more, in which case TellWaitingCores has to follow.
   bool EndPartitionTurns();
-  void TellWaitingCores();
+  // Has the rounds that can be shared begin, of partitions that have nothing else to do.
+  void ShareRounds(SharedRounds* shared);
+  // Resolves what waits for commits of other partitions. WantsCommits is for any thread.
+  bool WantsCommits() const { return wants_commits_; }
+  void ResolveMore();
   void FlushOutboxes();
   // Updates the figures that other threads read.
   void PublishFigures();
@@ -268,11 +283,11 @@ class CoreState : public PartitionHost {
   std::unique_ptr<Persister> persister_;
 
  private:
-  void ResolveMore();
   uint64_t ReceiptBytesNow() const;
 
   Core* const owner_;
   Core* at_work_;
+  bool is_acted_for_ = false;  // inside ActForOwner
   int64_t deferred_tick_ms_ = 0;
   HybridLogicalClock revisions_;
   std::vector<std::unique_ptr<Partition>> partitions_;

@@ -110,7 +110,7 @@ void CoreState::SendSnapshot(Partition* partition, raft::NodeId peer) {
 
 void CoreState::RepartitionGoesOn() { engine_->repartitions().Wake(); }
 
-// ---- At commits, elections and ticks, which only the core's own thread causes
+// ---- At elections, ticks, and commits that need the core's own thread
 
 void CoreState::PublishKeyEvent(const KeyEvent& event) { own().pubsub().PublishKeyEvent(event); }
 

@@ -134,19 +134,6 @@ bool Engine::AdmitClient(int64_t limit) {
   return false;
 }
 
-void Engine::CountGathers(int more) {
-  const std::lock_guard lock(moves_mutex_);
-  gathers_ += more;
-}
-
-bool Engine::MoveClient(uint32_t to, absl::FunctionRef<net::Task()> leave) {
-  const std::lock_guard lock(moves_mutex_);
-  if (gathers_ > 0) return false;
-  // Past the outbox, so that it is in front of the work of the next Gather.
-  core(to).PostFromAnyThread(leave());
-  return true;
-}
-
 uint64_t Engine::ClientBytes() const {
   uint64_t bytes = 0;
   for (const auto& core : cores_) bytes += core->client_bytes.load(std::memory_order_relaxed);

@@ -24,6 +24,7 @@
 #include "base/memory.h"
 #include "base/status.h"
 #include "config/config.h"
+#include "engine/client/client_moves.h"
 #include "engine/core.h"
 #include "engine/engine_host.h"
 #include "engine/stats/node_counters.h"
@@ -184,9 +185,7 @@ class Engine {
     return Await<std::vector<T>>(home, [&](auto give) { Gather<T>(home, std::move(work), give); });
   }
 
-  // Calls `leave`, which takes a client from the caller's core, and has core `to` run the task that
-  // it returns. False, with nothing done, during a Gather.
-  bool MoveClient(uint32_t to, absl::FunctionRef<net::Task()> leave);
+  ClientMoves& client_moves() { return client_moves_; }
 
   // Writes everything committed so far to the stores of all cores, durably; then `done` runs on
   // `home`, whose thread this is.
@@ -215,7 +214,6 @@ class Engine {
   Status LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
                        raft::Restored restored, uint64_t* records);
   Status OpenLog();
-  void CountGathers(int more);
   void StopCores();
   void AbandonRuns();
   Status LoadPartitions(std::vector<std::unique_ptr<storage::Store>> stores,
@@ -252,8 +250,7 @@ class Engine {
   std::atomic<uint64_t> next_client_id_{0};
   std::atomic<uint64_t> next_slow_id_{0};
   std::atomic<int64_t> clients_{0};
-  std::mutex moves_mutex_;
-  int gathers_ = 0;  // under way; guarded by moves_mutex_
+  ClientMoves client_moves_;
   int64_t start_monotonic_ms_ = 0;
   const int64_t start_s_ = SystemClock()->WallMs() / 1000;
   std::mutex state_mutex_;
@@ -276,19 +273,19 @@ void Engine::Gather(Core& home, std::function<T(Core&)> work,
   state->results.resize(cores());
   state->missing = cores();
   state->done = std::move(done);
-  const uint32_t home_number = home.number();
-  CountGathers(1);
-  for (uint32_t i = 0; i < cores(); ++i) {
-    home.Post(i, [this, i, home_number, state, work] {
-      // The result travels back by value; `state` is touched on the home core only.
-      core(i).Post(home_number, [this, state, i, result = work(core(i))]() mutable {
-        state->results[i] = std::move(result);
-        if (--state->missing > 0) return;
-        CountGathers(-1);
-        state->done(std::move(state->results));
+  client_moves_.BeginGather(&home, [this, &home, state, work = std::move(work)] {
+    for (uint32_t i = 0; i < cores(); ++i) {
+      home.Post(i, [this, i, home_number = home.number(), state, work] {
+        // The result travels back by value; `state` is touched on the home core only.
+        core(i).Post(home_number, [this, state, i, result = work(core(i))]() mutable {
+          state->results[i] = std::move(result);
+          if (--state->missing > 0) return;
+          client_moves_.EndGather();
+          state->done(std::move(state->results));
+        });
       });
-    });
-  }
+    }
+  });
 }
 
 }  // namespace holdfast::engine

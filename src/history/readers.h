@@ -76,6 +76,7 @@ class Readers final : public engine::CommitListener {
     if (entry.concerns_histories) WakeAll();
   }
   void OnReplaced(const data::Keyspace&) override { WakeAll(); }
+  bool NeedsOwner() const override { return false; }
 
   // The map has other partitions.
   void OnReshaped() { Wake(core_); }

@@ -73,6 +73,8 @@ class EventLoop {
   // and use it as if it were that thread, but for what libuv has: timers, sockets, the loop
   // itself.
   TurnLock& turn_lock() { return turn_lock_; }
+  // False between two turns. REQUIRES: the caller has the lock.
+  bool in_turn() const { return in_turn_; }
   // Yields to the threads that wait for the lock. REQUIRES: in a turn, where what lives here may
   // change.
   void YieldToCoreLocks() {

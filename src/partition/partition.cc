@@ -336,7 +336,7 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
     // when what it announces has to be out first. So does a write in memory only. Others need none:
     // the commit of their entry proves that.
     result.gate.round = reads_.open_round();
-    reads_.UseRound();
+    reads_.UseRoundForRead();
   }
   if (result.announces && has_entry) LogMessages(&outcome);
   if (former_term_.is_possible() && outcome.client != 0) {

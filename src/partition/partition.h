@@ -254,6 +254,11 @@ class Partition : public replica::StateMachine {
   void Announce(std::unique_ptr<GateWaiter> waiter);
   // Clients and others that wait for gates.
   size_t waiting() const { return gates_.size() + former_term_.waiting(); }
+  // Opens the gates of the reads that waited for this round, if the answer confirms it.
+  void TakeSharedRound(raft::NodeId from, const SharedRound& answer);
+  // Whether that needs the thread of its core, and whether a commit does.
+  bool GatesNeedOwner() const { return gates_.needs_owner(); }
+  bool CommitNeedsOwner() const;
   // Notes that the joint events are published; see PartitionHost::JoinKeyEvents.
   void EndJointEvents(const JointKeyEvents& joint);
 
@@ -261,8 +266,11 @@ class Partition : public replica::StateMachine {
   // Proposes what the turn gathered and begins the round that confirms its reads. Called at the end
   // of a turn in which the partition called PartitionHost::NeedsTurnEnd.
   void TurnEnd();
-  // The part of TurnEnd that proposes, for CoreLock::Propose. True: TurnEnd has nothing else to do.
+  // ---- Parts of TurnEnd for the holder of a core lock. True: TurnEnd has nothing else to do.
   bool ProposeEarly();
+  // Also for the core's own thread.
+  bool ShareRound(SharedRounds* shared);
+
   // Expires keys and leases, ends waiting requests whose time is up; bounded work. Returns the
   // monotonic ms at which it wants to be called again at the latest, 0 = no wish.
   int64_t Tick();
@@ -525,6 +533,8 @@ class Partition : public replica::StateMachine {
 
   // ---- partition_commit.cc
   void Commit(uint64_t commit_index, uint64_t last);
+  // Whether TurnEnd would do nothing, but for a round.
+  bool HasOnlyReads() const;
   void PlaceEmptyBatch();
   void TakeCommitted();
   // See CommitListener::HearsFirst.

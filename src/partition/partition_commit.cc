@@ -29,11 +29,19 @@ uint32_t InMemoryAfter(std::string_view payload, uint32_t in_memory) {
 
 }  // namespace
 
+bool Partition::HasOnlyReads() const {
+  return batch_.empty() && !runs_.holds_batch() && key_events_.empty() && announcements_.empty() &&
+         !leadership_.leaves() && !handover_.is_copying();
+}
+
 bool Partition::ProposeEarly() {
   ProposeBatch();
   if (keyspace_->has_indexes()) indexes_.Schedule();
-  return batch_.empty() && !runs_.holds_batch() && key_events_.empty() && announcements_.empty() &&
-         !reads_.round_used() && !leadership_.leaves() && !handover_.is_copying();
+  return HasOnlyReads() && !reads_.round_used();
+}
+
+bool Partition::ShareRound(SharedRounds* shared) {
+  return HasOnlyReads() && reads_.Share(shared) && ProposeEarly();
 }
 
 void Partition::TurnEnd() {
@@ -113,6 +121,19 @@ void Partition::OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) {
 
 void Partition::OnReads(const raft::ReadAnswer& answer) {
   if (reads_.TakeAnswer(answer)) Commit(commit_index_, 0);
+}
+
+void Partition::TakeSharedRound(raft::NodeId from, const SharedRound& answer) {
+  if (!reads_.TakeShared(from, answer)) return;
+  OpenGates();
+  reads_.ServeFollowerReads();
+}
+
+bool Partition::CommitNeedsOwner() const {
+  // The first entry of a term, and a seal, are news to the core.
+  const bool is_steady = ready() && has_whole_memory() && !keyspace_->has_cold();
+  return !is_steady || !key_events_.empty() || !announcements_.empty() || GatesNeedOwner() ||
+         std::ranges::any_of(listeners_, &CommitListener::NeedsOwner);
 }
 
 void Partition::BeforeOwnEntry() {

@@ -169,6 +169,8 @@ class PartitionHost {
   virtual void WaitsForOthers(class Partition*) {}
   // Whether another core's thread holds the core lock (engine/core_lock.h).
   virtual bool locked_by_other() const { return false; }
+  // Whether entries may become final now: on the core's own thread, or on one that acts for it.
+  virtual bool may_commit() const { return true; }
   // Wakes the partitions that wait in WaitsForOthers, since a partition has committed more.
   virtual void TellWaiting() {}
   // The partition has something to do at the end of this turn.

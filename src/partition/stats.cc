@@ -134,6 +134,8 @@ void CoreStats::Merge(const CoreStats& other) {
   far_transactions_undone += other.far_transactions_undone;
   follower_reads += other.follower_reads;
   reads_without_round += other.reads_without_round;
+  shared_read_rounds += other.shared_read_rounds;
+  commits_for_others += other.commits_for_others;
   publications_sent += other.publications_sent;
   publications_received += other.publications_received;
   publications_dropped += other.publications_dropped;

@@ -129,6 +129,8 @@ struct CoreStats {
   uint64_t publications_dropped = 0;
   uint64_t follower_reads = 0;       // answered here although another node leads
   uint64_t reads_without_round = 0;  // of other nodes, which were a majority with this one
+  uint64_t shared_read_rounds = 0;   // see partition/reply/shared_rounds.h
+  uint64_t commits_for_others = 0;   // see Core::CommitForOthers
   uint64_t forwarded_waiting = 0;    // own requests that are held or not answered, at present
   uint64_t command_ns = 0;           // what all commands took
   uint64_t turns = 0;                // of the loop

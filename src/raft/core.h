@@ -45,6 +45,9 @@ class Group::Core {
   CommitStatus CommitStatusOf(uint64_t term, uint64_t index) const;
   bool changing() const;
   bool IsQuorumWith(NodeId other) const;
+  Testimony testimony() const;
+  Witnesses witnesses() const;
+  bool IsWitness(NodeId other, uint64_t term) const;
   bool transfer_waits() const { return transfer_waits_; }
   bool was_handed_over() const { return was_handed_over_; }
   uint64_t membership_index() const { return configurations_.back().index; }
@@ -237,6 +240,8 @@ class Group::Core {
   void NeedSnapshot(Peer* peer);
 
   // --- repair.cc
+  // Whether its term is the highest in which it has ever voted.
+  bool KnowsItsVotes() const;
   bool keeps_unread_log() const { return damage_ == Damage::kPosition && left_at_ == UINT64_MAX; }
   void GiveUpLog(LogPosition committed = {});
   void TickRemoved();

@@ -147,6 +147,9 @@ Standing Group::standing() const { return core_->standing(); }
 const Membership& Group::membership() const { return core_->membership(); }
 bool Group::changing() const { return core_->changing(); }
 bool Group::IsQuorumWith(NodeId other) const { return core_->IsQuorumWith(other); }
+Testimony Group::testimony() const { return core_->testimony(); }
+Witnesses Group::witnesses() const { return core_->witnesses(); }
+bool Group::IsWitness(NodeId other, uint64_t term) const { return core_->IsWitness(other, term); }
 bool Group::transfer_waits() const { return core_->transfer_waits(); }
 bool Group::was_handed_over() const { return core_->was_handed_over(); }
 uint64_t Group::membership_index() const { return core_->membership_index(); }

@@ -111,6 +111,14 @@ class Group {
   // which that node names this term confirms a read as a round would, if the read was asked for
   // before the message was made. Never during a change of membership.
   bool IsQuorumWith(NodeId other) const;
+  // ---- Rounds without a message of the group (README.md, "Witnesses").
+  // The caller has to publish it after each Step and Link, before any of their messages leaves.
+  Testimony testimony() const;
+  // The nodes whose testimony may confirm a round that begins now.
+  Witnesses witnesses() const;
+  // Whether a testimony of this node confirms a round that began in `term`.
+  bool IsWitness(NodeId other, uint64_t term) const;
+
   // Whether a transfer of the leadership waits for EndTransferWait.
   bool transfer_waits() const;
   // Whether its last election was one that the former leader had asked for.

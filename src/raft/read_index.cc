@@ -1,9 +1,16 @@
 // Linearizable reads: when a round that the caller started is confirmed (Raft dissertation,
 // section 6.4), on the leader itself or asked for by a follower.
+#include <algorithm>
+
 #include "base/check.h"
 #include "raft/core.h"
 
 namespace holdfast::raft {
+namespace {
+
+constexpr size_t kMostVotersOfPair = 3;  // of so many, two are a quorum
+
+}  // namespace
 
 void Group::Core::On(const ReadIndex& read) {
   CHECK_MSG(read.round > last_asked_, "read rounds must grow");
@@ -54,8 +61,7 @@ void Group::Core::ReleaseReads() {
 }
 
 bool Group::Core::IsQuorumWith(NodeId other) const {
-  constexpr size_t kMostVoters = 3;  // of which two are a quorum
-  if (!ready() || changing() || membership_.voters.size() > kMostVoters) return false;
+  if (!ready() || changing() || membership_.voters.size() > kMostVotersOfPair) return false;
   return other != config_.self && IsVoterOf(membership_, other) &&
          IsVoterOf(membership_, config_.self);
 }
@@ -120,6 +126,49 @@ void Group::Core::AnswerCaller(uint64_t round, Refusal refusal, uint64_t index) 
     answer.index = index;
   }
   out_->reads.push_back(answer);
+}
+
+// --- Witnesses ---------------------------------------------------------------------------------
+
+std::optional<uint64_t> Testimony::For(NodeId asker, uint64_t asker_term) const {
+  const bool knows_asker = asker == leader || std::ranges::contains(partners, asker);
+  if (asker == kNoNode || asker_term != term || !knows_asker) return std::nullopt;
+  return read_index;
+}
+
+bool Group::Core::KnowsItsVotes() const {
+  return !is_damaged() && !has_left() && !HasForgotten() && !DiskHasForgotten();
+}
+
+Testimony Group::Core::testimony() const {
+  Testimony testimony{.term = hard_state_.term};
+  if (!KnowsItsVotes()) return testimony;
+  if (role_ != Role::kLeader) {
+    testimony.leader = leader_;
+    return testimony;
+  }
+  size_t found = 0;
+  for (const NodeId voter : membership_.voters) {
+    if (IsQuorumWith(voter)) testimony.partners.at(found++) = voter;
+  }
+  testimony.read_index = std::max(commit_index_, linked_);
+  return testimony;
+}
+
+Witnesses Group::Core::witnesses() const {
+  // A lease needs nobody.
+  if (role_ == Role::kLeader) return config_.lease_reads ? Witnesses() : testimony().partners;
+  // A testimony commits nothing here, as the answer to a round would.
+  const bool expects_no_commit = commit_index_ == log_.last_index();
+  const bool is_half_of_pair =
+      membership_.voters.size() <= kMostVotersOfPair && IsVoterOf(membership_, config_.self);
+  if (!expects_no_commit || !is_half_of_pair || !KnowsItsVotes()) return {};
+  return {leader_};
+}
+
+bool Group::Core::IsWitness(NodeId other, uint64_t term) const {
+  if (term != hard_state_.term) return false;
+  return role_ == Role::kLeader ? IsQuorumWith(other) : other == leader_;
 }
 
 // --- Followers ---------------------------------------------------------------------------------

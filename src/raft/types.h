@@ -5,6 +5,7 @@
 // milliseconds of one monotonic clock whose zero does not matter.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -369,6 +370,23 @@ struct ReadAnswer {
   uint64_t term = 0;
   uint64_t index = 0;
   bool confirmed() const { return refusal == Refusal::kNone; }
+};
+
+// Nodes of which each is a quorum together with this one; kNoNode fills the rest.
+using Witnesses = std::array<NodeId, 2>;
+
+// What a node would answer to a read round, for threads that can't step its group.
+struct Testimony {
+  uint64_t term = 0;
+  NodeId leader = kNoNode;  // of `term`, if that is another node
+  // ---- Of a leader.
+  Witnesses partners = {};
+  uint64_t read_index = 0;
+
+  // Confirms the round of a node that was in `asker_term` when it began, and gives the index that a
+  // follower has to apply. Nullopt: it can't.
+  std::optional<uint64_t> For(NodeId asker, uint64_t asker_term) const;
+  bool operator==(const Testimony&) const = default;
 };
 
 // Where a node stands in its group.

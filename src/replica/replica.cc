@@ -66,6 +66,15 @@ void Replica::EndTransferWait() {
   if (!frozen_ && group_->transfer_waits()) Step(raft::EndTransferWait{});
 }
 
+void Replica::Link(uint64_t index) {
+  group_->Link(index);
+  Testify();
+}
+
+void Replica::Testify() {
+  if (host_->sink_ != nullptr) host_->sink_->Testify(partition_, *group_);
+}
+
 void Replica::Compact(uint64_t index) {
   stored_index_ = index;
   Step(raft::Compact{group_->CompactionIndex(index)});
@@ -147,6 +156,7 @@ void Replica::Step(const raft::Event& event) noexcept {
   stepping_ = true;
   const bool was_ready = group_->ready();
   group_->Step(event, &update_);
+  Testify();
   Persist(update_);
   Send(&update_);
   if (update_.standing.has_value()) {
@@ -291,20 +301,20 @@ void Host::NoteGone(raft::NodeId node) {
   }
 }
 
-bool Host::EndTurn() {
+uint64_t Host::EndTurnBy(storage::Log* log) {
   for (Replica* replica : std::exchange(silent_, {})) {
     replica->is_silent_ = false;
     replica->Release(0);
   }
-  if (in_batch_.empty()) return false;
-  const uint64_t log_ticket = log_->Submit(std::move(batch_));
+  if (in_batch_.empty()) return 0;
+  const uint64_t log_ticket = log->Submit(std::move(batch_));
   batch_.Clear();
   for (Replica* replica : in_batch_) {
     submitted_.push_back({log_ticket, replica, replica->unsubmitted_});
     replica->has_unsubmitted_ = false;
   }
   in_batch_.clear();
-  return true;
+  return log_ticket;
 }
 
 void Host::OnDurable() {

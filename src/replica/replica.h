@@ -57,6 +57,8 @@ class MessageSink {
   // Whether the leader may hear now that its entries are on this disk. Until then it sends no more
   // than it has under way. It hears that this node lives nevertheless.
   virtual bool MayConfirm(uint32_t /*partition*/) { return true; }
+  // The group may have another raft::Testimony, which no later message may overtake.
+  virtual void Testify(uint32_t /*partition*/, const raft::Group&) {}
 };
 
 class Host;
@@ -115,7 +117,7 @@ class Replica {
   void SetGeography(raft::Geography geography) { group_->SetGeography(geography); }
   void SetRetainedBytes(uint64_t bytes) { group_->SetRetainedBytes(bytes); }
   // See raft::Group::Link.
-  void Link(uint64_t index) { group_->Link(index); }
+  void Link(uint64_t index);
   // See raft::Group::NoteCommitted. Ignored while frozen, when MayLeave has to keep its answer.
   void NoteCommitted(raft::LogPosition entry) {
     if (!frozen()) group_->NoteCommitted(entry);
@@ -140,6 +142,7 @@ class Replica {
   void Tick(uint64_t now_ms);
   // Ends Freeze with this event.
   void Thaw(const raft::Event& event);
+  void Testify();
   void Persist(const raft::Update& update);
   void Send(raft::Update* update);
   // This request, and all before it, are durable.
@@ -191,7 +194,11 @@ class Host {
   bool NeedsTicks() const;
   // Hands what the turn has gathered to the log. True when there was something. Also confirms what
   // may be confirmed by now.
-  bool EndTurn();
+  bool EndTurn() { return EndTurnBy(log_) != 0; }
+  // The same by another core's end of the log, which then gets the notification instead. Returns
+  // the log's ticket; 0: there was nothing.
+  uint64_t EndTurnBy(storage::Log* log);
+  bool has_unsubmitted() const { return !in_batch_.empty(); }
   // A message of this partition's group has come; ignored when the group isn't here.
   void Deliver(uint32_t partition, raft::Message message);
   // See raft::PeerGone.

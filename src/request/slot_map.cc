@@ -18,6 +18,17 @@ void PartitionStanding::NoteVoters(const std::vector<uint64_t>& voters) {
   voters_ = voters;
 }
 
+raft::Testimony PartitionStanding::testimony() const {
+  const std::lock_guard lock(mutex_);
+  return testimony_;
+}
+
+void PartitionStanding::NoteTestimony(const raft::Testimony& testimony) {
+  if (testimony == testimony_) return;
+  const std::lock_guard lock(mutex_);
+  testimony_ = testimony;
+}
+
 std::string_view PartitionStanding::why_busy() const {
   const char* const why = busy_.load();
   return why == nullptr ? std::string_view() : std::string_view(why);

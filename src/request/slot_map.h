@@ -30,6 +30,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/status.h"
+#include "raft/types.h"
 #include "request/shape.h"
 
 namespace holdfast::engine {
@@ -76,6 +77,9 @@ class PartitionStanding {
   // The voters' node ids, as of the core's last tick.
   std::vector<uint64_t> voters() const;
   void NoteVoters(const std::vector<uint64_t>& voters);
+  // As of the group's last step (partition/reply/shared_rounds.h).
+  raft::Testimony testimony() const;
+  void NoteTestimony(const raft::Testimony& testimony);
 
   // The error for commands while a script keeps the partition busy here (request/errors.h); empty
   // if the partition isn't busy.
@@ -95,6 +99,7 @@ class PartitionStanding {
   std::atomic<const char*> busy_{nullptr};
   mutable std::mutex mutex_;
   std::vector<uint64_t> voters_;  // guarded by mutex_
+  raft::Testimony testimony_;     // the same, but its only writer may read it without
 };
 
 class SlotMap {

@@ -104,7 +104,8 @@ bool Session::TryMove() {
     return [target, moved = std::move(moved)] { target->TakeOver(std::move(*moved)); };
   };
   const bool is_ready = IsReadyToMove();
-  has_moved_ = is_ready && core->engine().MoveClient(move_->to, leave);
+  engine::ClientMoves& moves = core->engine().client_moves();
+  has_moved_ = is_ready && moves.TryMove(&core->engine().core(move_->to), leave);
   if (has_moved_) {
     list_->Remove(this);
     return true;
@@ -114,10 +115,8 @@ bool Session::TryMove() {
     move_.reset();
     CountAsTied(list_);
     core->ResumeLater(this);
-  } else if (move_->reason == MoveFor::kFirstCore && is_ready) {
-    core->RunAfter(1, [home = core, client = id] {
-      if (engine::Client* const waiting = home->FindClient(client)) waiting->MarkDirty();
-    });
+  } else if (is_ready) {
+    moves.Await(core, id);
   }
   return false;
 }

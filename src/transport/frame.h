@@ -48,8 +48,10 @@ enum class ItemKind : uint8_t {
   kPositions = 25,     // the answer
   kNotice = 26,        // about the requests on this link (request/peer_request.h)
   kScripts = 27,       // for the cache of scripts, and the answer (script/sharing.h)
+  kAskRounds = 28,     // read rounds of several partitions (partition/reply/shared_rounds.h)
+  kRounds = 29,        // the answer
 };
-inline constexpr uint8_t kMaxItemKind = 27;
+inline constexpr uint8_t kMaxItemKind = 29;
 
 // "HFF1": also the version of the format.
 inline constexpr uint32_t kFrameMagic = 0x31464648;

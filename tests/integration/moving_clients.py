@@ -21,10 +21,11 @@ def moved(c: Client) -> int:
 def move_while(admin: Client, *works) -> None:
     """Has the clients spread and gathered twice."""
     with working(*works):
-        for spreads in ("yes", "no") * 2:
+        for spreads, cores in (("yes", CORES), ("no", 1)) * 2:
             before = moved(admin)
             admin("CONFIG", "SET", "spread-clients", spreads)
-            wait_for(f"clients move with spread-clients {spreads}", lambda before=before: moved(admin) >= before + CLIENTS // 3)
+            wait_for(f"clients are on {cores} cores", lambda cores=cores: admin.info("clients")["cores_with_clients"] == str(cores))
+            wait_for("many have moved", lambda before=before: moved(admin) >= before + CLIENTS // 3)
 
 
 def packed(**options) -> Server:
@@ -139,6 +140,14 @@ def a_subscriber_does_not_wait_for_commands_about_all_clients():
     listeners = fill_first_core(server)
     with working(*(lambda c=server.client(): c.pipeline([("INFO", "clients")] * 300) for _ in range(8))):
         listeners += fill_first_core(server)
+
+
+@test
+def commands_about_all_clients_keep_none_from_moving():
+    server = packed()
+    admin, *idle = (server.client() for _ in range(CLIENTS))
+    move_while(admin, *(lambda c=server.client(): c.pipeline([("INFO", "clients")] * 300) for _ in range(3)))
+    equal([c("PING") for c in idle], ["PONG"] * len(idle))
 
 
 @test

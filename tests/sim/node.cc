@@ -314,6 +314,7 @@ void Node::TurnEnd() {
   for (engine::Partition* partition : std::exchange(continued_, {})) partition->runs().Continue();
   ResolveMore();
   children_->Switch();
+  if (options_.shares_rounds) ShareRounds();
   for (size_t i = 0; i < turn_end_.size(); ++i) turn_end_[i]->TurnEnd();
   turn_end_.clear();
   NoteProposals();

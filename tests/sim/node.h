@@ -143,7 +143,8 @@ struct NodeOptions {
   bool has_moves = false;     // partitions live on some of the nodes, and plans name their leaders
   bool is_impatient = false;  // it gives writes up soon, and its clients send one request at a time
   bool has_notes = false;     // see PartitionHost::UsesNotes
-  bool rots = false;          // its stores go bad
+  bool shares_rounds = false;  // see engine::SharedRounds
+  bool rots = false;           // its stores go bad
 };
 
 inline constexpr uint64_t kHashSeed = 12345;
@@ -236,6 +237,8 @@ class Node final : public engine::PartitionHost {
   // By its group, or by what it has heard if it has no copy of the partition.
   raft::NodeId LeaderOf(uint32_t partition) const;
   void HearLeader(uint32_t number, raft::NodeId id);
+  // As engine::Core's.
+  void Testify(uint32_t number, const raft::Group& group);
   const NodeOptions& options() const { return options_; }
   Disks* disks() { return disks_; }
   void SetRetryTimeout(int64_t ms) { config_.cluster_retry_timeout_ms = ms; }
@@ -356,6 +359,8 @@ class Node final : public engine::PartitionHost {
   void NoteProposals();
   void ResolveMore();
   void MakeCores();
+  void ShareRounds();
+  void AnswerRounds(raft::NodeId asker, const std::string& question);
   void PlaceLeaders();
   void PublishStanding(const engine::Partition& of);
   bool KeepsOldTerm(const engine::Partition& of);  // for Mutant::kTermPublishedLate

@@ -39,6 +39,36 @@ void Node::ResolveMore() {
   }
 }
 
+// ---- Shared read rounds
+
+void Node::Testify(uint32_t number, const raft::Group& group) {
+  const engine::SlotMap::Row* const row = map().Find(number);
+  if (row == nullptr) return;
+  raft::Testimony testimony = group.testimony();
+  const bool has_followed = row->standing->testimony().leader != raft::kNoNode;
+  if (mutant_ == Mutant::kTestimonyKept && has_followed) return;
+  if (mutant_ == Mutant::kTestimonyBehind) testimony.read_index = 0;
+  row->standing->NoteTestimony(testimony);
+}
+
+void Node::ShareRounds() {
+  engine::SharedRounds shared;
+  std::erase_if(turn_end_, [&shared](engine::Partition* one) { return one->ShareRound(&shared); });
+  shared.Ask([this](raft::NodeId to, std::string_view question) {
+    options_.surroundings->Call(to, [asker = options_.id, bytes = std::string(question)](
+                                        Node* there) { there->AnswerRounds(asker, bytes); });
+  });
+}
+
+void Node::AnswerRounds(raft::NodeId asker, const std::string& question) {
+  const std::string answer = engine::SharedRounds::Answer(map(), asker, question).value();
+  options_.surroundings->Call(asker, [from = options_.id, answer](Node* there) {
+    for (const engine::SharedRound& round : engine::SharedRounds::Decode(answer).value()) {
+      there->partition(round.partition)->TakeSharedRound(from, round);
+    }
+  });
+}
+
 // ---- Leaders
 
 void Node::PlaceLeaders() {

@@ -46,6 +46,7 @@ enum class Count : uint8_t {
   kMultiPartition,  // transactions over several partitions, whatever came of them
   kDistributed,     // entries that carry out distributed ones
   kShared,          // requests that shared one
+  kSharedRounds,
   kForwarded,
   kSeries,
   kLinksBroken,

@@ -59,6 +59,7 @@ void ChooseBySeed(uint64_t seed, Mutant mutant, NodeOptions* options) {
   options->gives_way = seed % 4 == 1;
   options->piece_bytes = seed % 2 == 0 ? 2 : 0;  // most values are longer than a few of them
   options->folds = seed % 13 >= 9;
+  options->shares_rounds = mutant == Mutant::kNone ? seed % 23 >= 13 : IsOfSharedRounds(mutant);
   // These have distributed transactions, and many of their writes end in doubt.
   options->is_impatient =
       mutant == Mutant::kNone ? seed % 42 == 14 : mutant == Mutant::kDoubtForgotten;
@@ -570,6 +571,7 @@ void World::CountFor(Node* node) {
   report_[Count::kLostAnswered] += lost(engine::LostWrite::kAnswered);
   report_[Count::kLostNotApplied] += lost(engine::LostWrite::kNotApplied);
   report_[Count::kShared] += stats.far_transactions_shared;
+  report_[Count::kSharedRounds] += stats.shared_read_rounds;
   report_[Count::kStepDowns] += node->step_downs();
   if (node->snapshots() == nullptr) return;
   report_[Count::kSnapshotsSent] += node->snapshots()->sent();

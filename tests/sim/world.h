@@ -347,6 +347,9 @@ class World::Machine final : public Surroundings {
 
   // ---- Surroundings
   void Send(uint32_t partition, const raft::Message& message) override;
+  void Testify(uint32_t partition, const raft::Group& group) override {
+    node_->Testify(partition, group);
+  }
   bool SendItem(raft::NodeId to, transport::ItemKind kind, std::string_view bytes) override;
   void Deliver(const engine::ReplyAddress& address, std::string reply) override;
   uint64_t SnapshotBytesPerSecond() const override { return world_->snapshot_rate_; }

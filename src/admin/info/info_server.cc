@@ -139,6 +139,11 @@ constexpr InfoRow kClients[] = {
     {"connected_clients",
      [](const InfoContext& info) -> InfoValue { return info.engine.clients(); }, kGauge,
      "redis_connected_clients", "Clients that are connected"},
+    {"cores_with_clients",
+     [](const InfoContext& info) -> InfoValue {
+       return info.engine.counters().cores_with_clients.load();
+     },
+     kGauge, "holdfast_cores_with_clients", "Cores that have connections of clients"},
     {"cluster_connections", Zero},
     {"maxclients", Setting<&Config::maxclients>, kGauge, "redis_max_clients",
      "As many clients may be connected"},

@@ -57,6 +57,7 @@ class ChangedKeys final : public CommitListener {
   // ---- CommitListener
   void OnCommitted(const Committed& entry) override;
   bool HearsFirst() const override { return true; }
+  bool NeedsOwner() const override { return false; }
   void OnReplaced(const data::Keyspace&) override { kept_.clear(); }
 
  private:

@@ -42,6 +42,7 @@ class OneOfGates final : public GateWaiter {
     Tell([proposed](AwaitedGates* all) { all->lost = LostReply(all->is_write, proposed); });
   }
   bool IsOfWrite() const override { return counts_ && all_->is_write; }
+  bool NeedsOwner() const override { return false; }
 
  private:
   void Tell(auto note) {

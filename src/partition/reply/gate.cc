@@ -1,10 +1,18 @@
 #include "partition/reply/gate.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
 
 namespace holdfast::engine {
+namespace {
+
+bool IsForOwner(const GateQueue::Item& item) {
+  return item.waiter == nullptr || item.waiter->NeedsOwner();
+}
+
+}  // namespace
 
 void GateQueue::Line::Add(uint64_t number, Item item) {
   if (buckets.empty()) base = number;
@@ -26,6 +34,7 @@ void GateQueue::Line::TakeThrough(uint64_t number, std::vector<Item>* out) {
 
 void GateQueue::Add(Item item, uint64_t commit_index, uint64_t confirmed_round) {
   ++size_;
+  if (IsForOwner(item)) ++for_owner_;
   if (item.gate.index > commit_index) {
     by_index_.Add(item.gate.index, std::move(item));
   } else {
@@ -48,12 +57,13 @@ void GateQueue::TakeOpen(uint64_t commit_index, uint64_t confirmed_round, std::v
     }
   }
   size_ -= open->size();
+  for_owner_ -= static_cast<size_t>(std::ranges::count_if(*open, IsForOwner));
 }
 
 void GateQueue::TakeAll(std::vector<Item>* items) {
   by_index_.TakeThrough(UINT64_MAX, items);
   by_round_.TakeThrough(UINT64_MAX, items);
-  size_ = 0;
+  size_ = for_owner_ = 0;
 }
 
 }  // namespace holdfast::engine

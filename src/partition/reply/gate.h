@@ -43,6 +43,9 @@ class GateWaiter {
   virtual void OnGateLost(bool proposed) = 0;
   // Whether INFO counts it among the lost writes, if the gate has a point.
   virtual bool IsOfWrite() const { return false; }
+  // False: OnGateOpen only posts to an outbox, so another thread may call it
+  // (CoreState::ActForOwner).
+  virtual bool NeedsOwner() const { return true; }
 };
 
 // Everything that waits for gates of one partition, by what it waits for. Loop thread only.
@@ -61,6 +64,8 @@ class GateQueue {
   // Moves out everything.
   void TakeAll(std::vector<Item>* items);
   size_t size() const { return size_; }
+  // See GateWaiter::NeedsOwner. The core's own clients do.
+  bool needs_owner() const { return for_owner_ > 0; }
 
  private:
   // Items by the number they wait for; the front bucket belongs to number `base`.
@@ -74,6 +79,7 @@ class GateQueue {
   Line by_index_;
   Line by_round_;
   size_t size_ = 0;
+  size_t for_owner_ = 0;
 };
 
 }  // namespace holdfast::engine

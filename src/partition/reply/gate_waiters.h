@@ -37,6 +37,7 @@ class RemoteReply final : public GateWaiter {
     partition_->host()->Deliver(address_, "-" + error + "\r\n");
   }
   bool IsOfWrite() const override { return is_write_; }
+  bool NeedsOwner() const override { return false; }
 
  private:
   Partition* partition_;

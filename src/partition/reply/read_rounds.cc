@@ -8,7 +8,26 @@
 
 namespace holdfast::engine {
 
+namespace {
+
+// For so long the answer to a shared round is awaited. The link may be down that it went by.
+constexpr int64_t kSharedRoundMs = 50;
+// For so long no round is shared after that.
+constexpr int64_t kUnsharedMs = 1000;
+
+}  // namespace
+
 void ReadRounds::UseRound() {
+  needs_group_ = true;
+  UseRoundForRead();
+}
+
+void ReadRounds::Forget() {
+  round_used_ = round_refused_ = needs_group_ = false;
+  shared_round_ = 0;
+}
+
+void ReadRounds::UseRoundForRead() {
   if (round_used_) return;
   round_used_ = true;
   host_->NeedsTurnEnd(partition_);
@@ -19,7 +38,7 @@ void ReadRounds::Wait(Patience patience, FollowerReads::Then then) {
     return then(false);
   }
   follower_reads_.Add(open_round_, patience, host_->clock().MonotonicMs(), std::move(then));
-  UseRound();
+  UseRoundForRead();
 }
 
 void ReadRounds::WhenCurrent(Patience patience, FollowerReads::Then then) {
@@ -47,7 +66,8 @@ void ReadRounds::GiveReadsBack() {
 
 void ReadRounds::BeginRound() {
   // Only now: a round has to begin after the reads that wait for it have arrived.
-  round_used_ = false;
+  round_used_ = needs_group_ = false;
+  shared_round_ = 0;  // this one confirms those, too
   if (partition_->replica()->frozen()) {
     GiveReadsBack();
   } else {
@@ -71,7 +91,39 @@ bool ReadRounds::TakeAnswer(const raft::ReadAnswer& answer) {
   return true;
 }
 
+bool ReadRounds::Share(SharedRounds* shared) {
+  const replica::Replica& replica = *partition_->replica();
+  if (!round_used_ || needs_group_ || replica.frozen()) return false;
+  const raft::Witnesses witnesses = replica.group().witnesses();
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  if (witnesses == raft::Witnesses() || now_ms < shares_again_ms_) return false;
+  if (shared_round_ <= confirmed_round_) shared_is_late_ms_ = now_ms + kSharedRoundMs;
+  round_used_ = false;
+  shared_round_ = open_round_++;
+  shared->Add({partition_->id(), replica.term(), shared_round_}, witnesses);
+  ++host_->stats()->shared_read_rounds;
+  return true;
+}
+
+bool ReadRounds::TakeShared(raft::NodeId from, const SharedRound& answer) {
+  if (answer.round <= confirmed_round_ || answer.round >= open_round_) return false;
+  const replica::Replica& replica = *partition_->replica();
+  // Only the group's own messages tell a follower that more is committed.
+  const bool confirms = answer.index.has_value() && *answer.index <= replica.commit_index() &&
+                        !replica.frozen() && replica.group().IsWitness(from, answer.term);
+  if (!confirms) {
+    if (shared_round_ >= answer.round) UseRound();
+    return false;
+  }
+  shared_is_late_ms_ = host_->clock().MonotonicMs() + kSharedRoundMs;
+  return TakeAnswer({.round = answer.round, .term = answer.term, .index = replica.commit_index()});
+}
+
 void ReadRounds::Tick(int64_t now_ms) {
+  if (shared_round_ > confirmed_round_ && now_ms >= shared_is_late_ms_) {
+    shares_again_ms_ = now_ms + kUnsharedMs;
+    UseRound();
+  }
   for (const Patience patience : {Patience::kBrief, Patience::kLong}) {
     std::vector<FollowerReads::Then> late = follower_reads_.TakeLate(patience, now_ms);
     if (patience == Patience::kLong && !late.empty()) host_->FellBehind();

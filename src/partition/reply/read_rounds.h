@@ -3,7 +3,7 @@
 // (partition/reply/follower_reads.h).
 //
 //     UseRound ──end of the turn──▶ BeginRound ──raft──▶ TakeAnswer ──▶ gates open, or
-//                                                                       ServeFollowerReads
+//           └──▶ Share ──another node──▶ TakeShared ──────────────┘     ServeFollowerReads
 //
 // A part of its partition, on that one's thread.
 #pragma once
@@ -14,6 +14,7 @@
 
 #include "partition/reply/copy_progress.h"
 #include "partition/reply/follower_reads.h"
+#include "partition/reply/shared_rounds.h"
 #include "raft/types.h"
 
 namespace holdfast::engine {
@@ -32,16 +33,22 @@ class ReadRounds {
   // All that was committed before that round began is in the log up to this entry.
   uint64_t confirmed_index() const { return confirmed_index_; }
   // Has the open round begin at the end of this turn.
+  void UseRoundForRead();
+  // The same with messages of the group, which tell its members what is committed.
   void UseRound();
   bool round_used() const { return round_used_; }
   // REQUIRES: round_used().
   void BeginRound();
   // True: a round is confirmed.
   bool TakeAnswer(const raft::ReadAnswer& answer);
+  // Instead of BeginRound, if that is possible. Whether it was.
+  bool Share(SharedRounds* shared);
+  // As TakeAnswer, for such a round.
+  bool TakeShared(raft::NodeId from, const SharedRound& answer);
   // Begins another round when one came to nothing, and gives back reads that wait for too long.
   void Tick(int64_t now_ms);
   // No reply waits for a round any more.
-  void Forget() { round_used_ = round_refused_ = false; }
+  void Forget();
 
   // ---- While another node leads.
   // Calls `then` when the copy has everything that the group had committed before the call, so that
@@ -67,6 +74,10 @@ class ReadRounds {
   uint64_t confirmed_index_ = 0;
   bool round_used_ = false;
   bool round_refused_ = false;  // it came to nothing: Tick begins another one
+  bool needs_group_ = false;    // the open round can't be shared
+  uint64_t shared_round_ = 0;   // the last one; it is awaited while it is above confirmed_round_
+  int64_t shared_is_late_ms_ = 0;
+  int64_t shares_again_ms_ = 0;
   FollowerReads follower_reads_;
   CopyProgress progress_;
 };

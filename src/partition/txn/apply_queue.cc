@@ -65,8 +65,8 @@ void ApplyQueue::NoteCommitted(uint64_t commit_index) {
 }
 
 void ApplyQueue::Resolve() {
-  // A final entry opens gates and wakes clients, which only the core's own thread may do.
-  if (host_->locked_by_other()) return host_->WaitsForOthers(partition_);
+  // A final entry opens gates and wakes clients.
+  if (!host_->may_commit()) return host_->WaitsForOthers(partition_);
   const Leadership& leadership = partition_->leadership();
   bool waits = false;
   // No lock is held: other cores write to the board meanwhile. What it has said stays true, so only
