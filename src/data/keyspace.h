@@ -198,8 +198,9 @@ class Keyspace {
   Object* FindRecord(std::string_view record_key, Database** database) const;
   // Runs ListObject::DropMiddle or FillMiddle, and keeps the account.
   void ChangeMiddle(Database* database, Object* object, absl::FunctionRef<void()> change);
-  // The memory that all middles would take, roughly.
-  uint64_t MiddleBytes() const;
+  // The memory that all middles and cold values would take, roughly: the values count as the mean
+  // of those that have left memory, or weren't loaded.
+  uint64_t ColdBytes() const;
 
   // Takes in the "databases" system record; before any Load.
   Status LoadDatabases(std::string_view record_value);
@@ -328,7 +329,9 @@ class Keyspace {
   std::map<std::pair<uint64_t, uint16_t>, Object*> sessions_;  // by PlaceOfSession
   uint64_t max_revision_ = 0;
   int64_t ahead_ms_ = 0;
-  uint64_t cold_keys_ = 0;  // of all databases
+  uint64_t cold_keys_ = 0;      // of all databases
+  uint64_t cooled_values_ = 0;  // ever; see ColdBytes
+  uint64_t cooled_bytes_ = 0;
   std::set<std::string> large_lists_;
   bool is_divided_ = true;
   bool found_dead_records_ = false;

@@ -48,6 +48,7 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
     const bool cold = effect.meta.type != ObjectType::kList && IsFull() &&
                       MayBeLeftCold(*database, effect.meta.type, effect.key);
     Object* object = cold ? InsertCold(database, effect) : Apply(effect, nullptr);
+    if (cold) ++cooled_values_;
     loading_[{effect.slot, effect.database, effect.meta.created}] = {database, object,
                                                                      std::string(effect.value)};
     return Status::Ok();
@@ -56,6 +57,7 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
   if (pieces.has_value()) {
     Object* const object = IsFull(pieces->size) ? InsertCold(database, effect)
                                                 : InsertEmpty(database, effect, pieces->size);
+    if (object->cold()) ++cooled_values_;
     loading_[{effect.slot, effect.database, pieces->generation}] = {
         database, object, {}, pieces->size};
     return Status::Ok();
@@ -64,6 +66,8 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
                      (effect.meta.in_history && database->HistoryOf(effect.key) != nullptr);
   if (MayBeCold(effect.meta.type) && !stays && IsFull()) {
     InsertCold(database, effect);
+    ++cooled_values_;
+    cooled_bytes_ += effect.value.size();
   } else {
     if (database == own_.get()) NoteOwn(effect);
     ApplyPut(database, effect, nullptr);
@@ -120,6 +124,7 @@ Status Keyspace::LoadElement(std::string_view record_key, std::string_view recor
   Loading* const loading = FindLoading(slot, physical, generation);
   if (loading == nullptr) return Status::Ok();
   Object* object = loading->object;
+  if (object->cold()) cooled_bytes_ += element.size() + record_value.size();
   if (!HasElements(object->type())) return LoadPiece(loading, element, record_value);
   RETURN_IF_ERROR(CheckElement(object->type(), element, record_value));
   if (object->cold()) return Status::Ok();
@@ -230,6 +235,8 @@ Object* Keyspace::Drop(Database* database, Object* object) {
   CHECK(MayBeCold(object->type()) && !object->cold());
   const Meta meta = MetaOf(*database, object);
   Object* cold = Object::CreateCold(object->key(), meta);
+  ++cooled_values_;
+  cooled_bytes_ += object->MemoryBytes();
   Swap(database, Hash(cold->key()), object, cold);
   SetDeadline(database, cold, meta);
   return cold;
@@ -303,8 +310,8 @@ void Keyspace::CountMiddle(Database* database, const ListMiddle& middle, const O
   cold_keys_ += by;
 }
 
-uint64_t Keyspace::MiddleBytes() const {
-  uint64_t bytes = 0;
+uint64_t Keyspace::ColdBytes() const {
+  uint64_t bytes = cold_keys_ * (cooled_bytes_ / std::max<uint64_t>(cooled_values_, 1));
   for (uint32_t i = 0; i < used_databases_; ++i)
     bytes += databases_[i]->Total(&Tally::middle_bytes);
   return bytes;

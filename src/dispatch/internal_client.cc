@@ -44,9 +44,9 @@ Task<resp::Reply> InternalClient::AskOn(uint32_t partition, const Command& comma
 
 void InternalClient::Run() {
   while (!is_held() && started_ < calls_.size()) {
-    if (heeds_load && core->Overloaded()) return core->WaitUntilCalm(this);
     const PendingCall& call = calls_[started_];
     const std::vector<std::string_view> args(call.args.begin(), call.args.end());
+    if (heeds_load && core->HoldsBack(this, args, /*has_held=*/true)) return;
     if (call.command != nullptr) {
       RunOn(this, *call.command, args, call.partition);
     } else if (Dispatch(this, args) == Dispatched::kTryLater) {

@@ -8,6 +8,7 @@
 #include "base/rng.h"
 #include "engine/engine.h"
 #include "engine/route/transport_links.h"
+#include "request/room_claim.h"
 
 namespace holdfast::engine {
 namespace {
@@ -129,7 +130,7 @@ bool Core::TurnEnd() {
   FlushOutboxes();
   if (transport_ != nullptr) transport_->Flush();
   PublishFigures();
-  if (!waiting_for_calm_.empty()) ResumeWaiting();
+  if (!waiting_for_calm_.empty() || !waiting_for_store_.empty()) ResumeWaiting();
   loop_.Linger(LingerNs());
   if (drained_) CheckDrained();
   if (!ready()) CheckReady();
@@ -282,6 +283,7 @@ void Core::Tick() {
   changed_keys().Tick(now_ms);
   change_polls_.Tick(now_ms);
   TakeBudget();  // partitions come and go
+  if (AllRead(kProtocolWithValueFiles)) engine_->store_factory(number_).AllowValueFiles();
   if (evictor().Tick()) next = std::min(next, now_ms + 1);
   // On a full disk the log gives room back as soon as the stores have what is in it.
   persister_->Pump(/*force=*/DiskIsFull());
@@ -410,15 +412,29 @@ bool Core::MayAnswerReadsEarly() const {
   return !engine_->in_cluster() && config_.notify_key_events == 0;
 }
 
-void Core::WaitUntilCalm(Client* client) { waiting_for_calm_.push_back(client->id); }
+bool Core::HoldBack(Client* client, Args args, bool has_held) {
+  if (IsCongested(has_held)) {
+    waiting_for_calm_.push_back(client->id);
+    return true;
+  }
+  // What writes in another way, as EXEC does, waits at its partition.
+  const Request request{FindCommand(args), args, client->db};
+  if (request.command == nullptr || !RequestMayWrite(this, *request.command, args)) return false;
+  if (TakesLightWrites() && AreLightWrites({&request, 1}, engine_->DatabasesInMemory())) {
+    return false;
+  }
+  waiting_for_store_.push_back(client->id);
+  return true;
+}
 
 void Core::WaitForRoom(Client* client) { waiting_for_room_.push_back(client->id); }
 
 void Core::ResumeWaiting() {
   // Those that have to wait on come back at once.
-  if (!Overloaded(/*has_held=*/false)) ResumeAll(&waiting_for_calm_);
+  if (!IsCongested(/*has_held=*/false)) ResumeAll(&waiting_for_calm_);
+  if (!persister_->saturated()) ResumeAll(&waiting_for_store_);
   // When the cause ends, a message to this loop tells so, except for another core's full queue.
-  if (!waiting_for_calm_.empty()) ArmTick(clock().MonotonicMs() + 1);
+  if (!waiting_for_calm_.empty() || !waiting_for_store_.empty()) ArmTick(clock().MonotonicMs() + 1);
 }
 
 void Core::ResumeAll(std::vector<uint64_t>* ids) {

@@ -156,8 +156,11 @@ class Core final : private CoreLoop,
   // Whether reads may be answered without a round, which begins when their core ends its turn. A
   // node that is alone needs no proof that it leads; but events of keys that are read leave then.
   bool MayAnswerReadsEarly() const;
-  // Resumes the client when the core isn't Overloaded any more.
-  void WaitUntilCalm(Client* client);
+  // Whether the client's next request has to wait, since the core is Overloaded. Then the client is
+  // resumed later. `has_held`: as there.
+  bool HoldsBack(Client* client, Args args, bool has_held) {
+    return Overloaded(has_held) && HoldBack(client, args, has_held);
+  }
   // Resumes the client when the router has room for its next request, whose lane is full.
   void WaitForRoom(Client* client);
   // Writes the client's replies that may leave before the turn ends, behind the messages to other
@@ -297,6 +300,7 @@ class Core final : private CoreLoop,
   void PublishWaitingMessages();
   void FlushClients();
   void Tick();
+  bool HoldBack(Client* client, Args args, bool has_held);
   void ResumeWaiting();
   void ResumeAll(std::vector<uint64_t>* ids);
   void CheckDrained();
@@ -317,6 +321,7 @@ class Core final : private CoreLoop,
   bool gathers_sends_ = false;
   std::vector<uint64_t> to_resume_;
   std::vector<uint64_t> waiting_for_calm_;
+  std::vector<uint64_t> waiting_for_store_;
   std::vector<uint64_t> waiting_for_room_;
   PubSub pubsub_{this};
   Tracking tracking_{this};

@@ -204,8 +204,8 @@ void CoreState::Retire(uint32_t id, std::unique_ptr<data::Database> database) {
   persister_->FreeLater(std::move(database), keys);
 }
 
-bool CoreState::Overloaded(bool has_held) const {
-  if (log_->saturated() || persister_->saturated() || evictor_.on_credit()) return true;
+bool CoreState::IsCongested(bool has_held) const {
+  if (log_->saturated() || evictor_.on_credit()) return true;
   const size_t held_bytes = engine_->held_bytes(number_).load(std::memory_order_relaxed);
   if (has_held && held_bytes > kMaxHeldBytes) return true;
   for (const auto& outbox : outboxes_) {

@@ -112,12 +112,15 @@ class CoreState : public PartitionHost {
   // Frees a flushed database of a partition on the persister thread, and has its records removed
   // from the store.
   void Retire(uint32_t id, std::unique_ptr<data::Database> database);
-  // Whether clients have to pause their requests: the log, the persister or another core lags,
-  // another core evicts for this one, or too many of their requests are queued. The clients are
-  // resumed when that is over.
+  // Whether clients have to pause all their requests: the log or another core lags, another core
+  // evicts for this one, or too many of their requests are queued.
   // Without `has_held`, the requests that wait in partitions don't count. It is for a client that
   // has none there, which would otherwise wait for whatever the others wait for.
-  bool Overloaded(bool has_held = true) const;
+  bool IsCongested(bool has_held = true) const;
+  // Whether writes have to pause: it is, or the persister lags.
+  bool Overloaded(bool has_held = true) const {
+    return persister_->saturated() || IsCongested(has_held);
+  }
   // Has writes wait, since what they publish piles up, or lets them go on. The core's own thread.
   void HoldWrites(bool holds);
   bool holds_writes() const { return holds_writes_; }
@@ -185,6 +188,7 @@ class CoreState : public PartitionHost {
   bool DiskIsFull() const final;
   bool LacksSpareDisk() const final;
   bool StoreIsBehind() const final;
+  bool TakesLightWrites() const final { return !holds_writes_ && persister_->TakesLightWrites(); }
   bool MayEvict() const final;
   bool HasVictims(EvictionRank rank) const final;
   void TickSoon() final { WakeAt(1); }

@@ -89,6 +89,8 @@ class PartitionHost {
   // More waits to be written to the stores than should, or more of what writes publish waits for
   // other nodes: writes wait as well.
   virtual bool StoreIsBehind() const { return false; }
+  // Whether light writes pass nevertheless (request/room_claim.h).
+  virtual bool TakesLightWrites() const { return false; }
   // `asking` has nothing left to evict, and memory is above maxmemory: evicts at most `max_keys`
   // keys from the core's other partitions, and has other cores evict theirs. False when there is
   // nothing to evict anywhere.

@@ -32,6 +32,16 @@ RoomClaim ClaimOf(std::span<const Request> requests) {
   return renews || acknowledges ? RoomClaim::kNone : RoomClaim::kUsual;
 }
 
+bool AreLightWrites(std::span<const Request> requests, uint32_t in_memory) {
+  const auto is_light = [in_memory](const Request& request) {
+    const Command& command = *request.command;
+    return !command.may_write() || (in_memory >> request.db & 1) != 0 ||
+           command.OnlyRenews(request.args) || command.has(kKeepsSession) ||
+           command.has(kKeepsLeases);
+  };
+  return std::ranges::all_of(requests, is_light);
+}
+
 uint64_t WithSpareRoom(uint64_t limit_bytes) {
   constexpr uint64_t kLeastSpareBytes = uint64_t{16} << 20;
   return limit_bytes + std::max(limit_bytes / 16, kLeastSpareBytes);

@@ -31,6 +31,10 @@ enum class RoomClaim : uint8_t {
 // Of requests that run as a unit.
 RoomClaim ClaimOf(std::span<const Request> requests);
 
+// Whether the requests add next to nothing to the queue of a store: they are renewals, or write in
+// the databases in memory, which have a bit each in `in_memory`.
+bool AreLightWrites(std::span<const Request> requests, uint32_t in_memory);
+
 // Where the spare room beyond a limit of memory ends.
 uint64_t WithSpareRoom(uint64_t limit_bytes);
 

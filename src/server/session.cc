@@ -315,9 +315,8 @@ bool Session::MayTake(engine::Args args) {
     return false;
   }
   if (!MayReply()) return false;
-  if (core->Overloaded(/*has_held=*/replies.open_slots() > 0)) {
+  if (core->HoldsBack(this, args, /*has_held=*/replies.open_slots() > 0)) {
     stalled_ = true;
-    core->WaitUntilCalm(this);
     return false;
   }
   return user->share() == nullptr || !MustWaitForShare(args);

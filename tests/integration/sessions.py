@@ -195,12 +195,14 @@ def keys_do_not_expire_by_themselves_in_a_pause():
     if IS_REDIS:
         return
     c = server().client()
+    c("DEBUG", "SET-ACTIVE-EXPIRE", 0)  # the pause begins only when the transaction is on the disk
     c("MULTI")
     c("SET", "k", "v", "PX", 1)
     for lock in ("l1", "l2"):
-        c("LOCK", lock, "me", 1)
+        c("LOCK", lock, "me", 1000)
     c("CLIENT", "PAUSE", 600_000, "WRITE")
     equal(c("EXEC")[0], "OK")
+    c("DEBUG", "SET-ACTIVE-EXPIRE", 1)
     # Leases end, which the same tick looks at.
     wait_for("the locks are gone", lambda: c("DBSIZE") <= 1)
     equal(c("DBSIZE"), 1)

@@ -11,7 +11,8 @@
 //                           change at any time, as when others fill the disk
 //   SHIM_HANG      a directory: who moves something there waits for ever, as on a network file system
 //                           whose server is gone
-//   SHIM_STALL     a file's name. While it exists, no fsync or fdatasync comes back
+//   SHIM_STALL     a file's name. While it exists, no fsync or fdatasync comes back; with
+//                           SHIM_DIR, none of those files
 //   SHIM_LOSE      a file's name. When it appears, everything written since the file's last
 //                           fsync or fdatasync is undone, as a power cut may do, and the process is
 //                           killed. Names (created, renamed, removed files) stay as they are
@@ -234,7 +235,8 @@ static int fails(long* count, long at, const char* what) {
 
 static int sync_file(int fd, int (*real)(int)) {
   const char* stall = getenv("SHIM_STALL");
-  while (stall != NULL && access(stall, F_OK) == 0) usleep(1000);
+  const int stalls = stall != NULL && (directory[0] == 0 || is_watched(fd));
+  while (stalls && access(stall, F_OK) == 0) usleep(1000);
   if (!is_watched(fd)) return real(fd);
   pthread_mutex_lock(&lock);
   int result = -1;

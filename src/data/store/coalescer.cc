@@ -221,9 +221,12 @@ std::string_view Coalescer::Keep(std::string_view bytes) {
   return {place, bytes.copy(place, bytes.size())};
 }
 
-Status Coalescer::ReadBase(Pending* pending, Merged* merged) {
+Status Coalescer::ReadBase(const Pending& pending, bool needs_value, Merged* merged) {
   ++stats_.base_reads;
-  Status status = store_->Get(pending->record_key, &merged->value);
+  merged->is_unread = false;
+  Status status = needs_value
+                      ? store_->Get(pending.record_key, &merged->value)
+                      : store_->GetHead(pending.record_key, &merged->value, &merged->is_unread);
   if (status.code() == Code::kNotFound) {
     return Status::Corruption("an effect changes a part of a record that the store lacks");
   }
@@ -301,7 +304,7 @@ Status Coalescer::Merge(const Effect& effect, Pending* pending, bool fresh) {
     pending->merged = std::make_unique<Merged>();
     Merged* merged = pending->merged.get();
     if (fresh) {
-      RETURN_IF_ERROR(ReadBase(pending, merged));
+      RETURN_IF_ERROR(ReadBase(*pending, effect.kind != EffectKind::kMeta, merged));
     } else {
       RETURN_IF_ERROR(ParseMeta(pending->record, &merged->meta, &merged->kept));
     }
@@ -316,6 +319,11 @@ Status Coalescer::Merge(const Effect& effect, Pending* pending, bool fresh) {
   merged->meta = effect.meta;
   merged->meta.in_history = in_history;
   if (effect.kind == EffectKind::kMeta) return Status::Ok();
+  if (merged->is_unread) {
+    const Meta newer = merged->meta;
+    RETURN_IF_ERROR(ReadBase(*pending, /*needs_value=*/true, merged));
+    merged->meta = newer;
+  }
   if (merged->pieces.has_value()) {
     const Result<bool> patched = PatchPieces(effect, *pending, merged);
     RETURN_IF_ERROR(patched.status());
@@ -433,7 +441,7 @@ void Coalescer::SortBackwards(std::span<Ordered> order, size_t known) {
 // replaces.
 Status Coalescer::FindPieces() {
   if (records_.empty()) return Status::Ok();
-  const std::unique_ptr<storage::StoreIterator> large = store_->NewIterator();
+  const std::unique_ptr<storage::StoreIterator> large = store_->NewHeadIterator();
   std::string record_key;
   for (large->Seek("l"); large->Valid() && large->key().starts_with('l'); large->Next()) {
     record_key = large->key();
@@ -478,6 +486,12 @@ Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) 
   ++stats_.records_written;
   stats_.bytes_written += pending.record_key.size();
   const Merged* const merged = pending.merged.get();
+  if (merged != nullptr && merged->is_unread) {
+    scratch_.clear();
+    AppendMeta(&scratch_, merged->meta);
+    stats_.bytes_written += scratch_.size();
+    return store_->PutHead(pending.record_key, scratch_, batch);
+  }
   if (merged != nullptr && merged->pieces.has_value()) {
     for (const auto& [number, piece] : merged->patched) {
       batch->Put(PieceKey(pending, *merged, number), piece);

@@ -37,6 +37,7 @@ struct Merged {
   std::string_view kept;                    // the value while !owned; points into a payload
   std::string value;                        // the value when owned
   bool owned = false;
+  bool is_unread = false;  // the value is the record's body in the store, and stays so
 
   std::string_view bytes() const { return owned ? std::string_view(value) : kept; }
 };
@@ -174,7 +175,8 @@ class Coalescer {
   std::string_view Keep(std::string_view bytes);
   Pending* Touch(uint32_t hash, std::string_view record_key, uint32_t database, bool* fresh);
   Status Merge(const Effect& effect, Pending* pending, bool fresh);
-  Status ReadBase(Pending* pending, Merged* merged);
+  // Without `needs_value` a body stays unread.
+  Status ReadBase(const Pending& pending, bool needs_value, Merged* merged);
   Status ReadValue(const Pending& pending, Merged* merged);
   Status ReadPiece(const Pending& pending, const Merged& merged, uint32_t number,
                    std::string* piece);

@@ -54,7 +54,8 @@ std::string EndOfPiece(storage::Store* store, const std::string& begin, const st
 Status AvoidRecords(storage::Store* store, std::string* bound) {
   std::string value;
   Status status;
-  while ((status = store->Get(*bound, &value)).ok()) bound->push_back('\0');
+  bool has_body = false;
+  while ((status = store->GetHead(*bound, &value, &has_body)).ok()) bound->push_back('\0');
   return status.code() == Code::kNotFound ? Status::Ok() : status;
 }
 
@@ -82,7 +83,7 @@ bool DeadRecordCollector::NextKind() {
 Result<bool> DeadRecordCollector::Step(storage::Store* store, size_t max_records) {
   CHECK(max_records > 0 && !done_);
   storage::StoreBatch batch;
-  const std::unique_ptr<storage::StoreIterator> records = store->NewIterator();
+  const std::unique_ptr<storage::StoreIterator> records = store->NewHeadIterator();
   records->Seek(position_);
   for (size_t looked_at = 0; looked_at < max_records && !done_; ++looked_at) {
     const char kind = kKinds[kind_];
@@ -123,10 +124,11 @@ Result<bool> DeadRecordCollector::Step(storage::Store* store, size_t max_records
 }
 
 size_t GarbageCollector::DeleteAll(storage::StoreIterator* records, const std::string& prefix,
-                                   size_t left, storage::StoreBatch* batch) const {
+                                   size_t left, storage::StoreBatch* batch) {
   records->Seek(element_position_.starts_with(prefix) ? element_position_ : prefix);
   for (; left > 0 && records->Valid() && records->key().starts_with(prefix); --left) {
     batch->Delete(records->key());
+    deleted_bytes_ += records->key().size() + records->value().size();
     records->Next();
   }
   return left;
@@ -135,8 +137,8 @@ size_t GarbageCollector::DeleteAll(storage::StoreIterator* records, const std::s
 Result<bool> GarbageCollector::Step(storage::Store* store, size_t max_records) {
   CHECK(max_records > 0);
   storage::StoreBatch batch;
-  const std::unique_ptr<storage::StoreIterator> garbage = store->NewIterator();
-  const std::unique_ptr<storage::StoreIterator> elements = store->NewIterator();
+  const std::unique_ptr<storage::StoreIterator> garbage = store->NewHeadIterator();
+  const std::unique_ptr<storage::StoreIterator> elements = store->NewHeadIterator();
   size_t left = max_records;
   for (garbage->Seek(garbage_position_); left > 0; garbage->Next(), element_position_.clear()) {
     if (!garbage->Valid() || garbage->key()[0] != 'g') break;

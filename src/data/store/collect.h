@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "base/status.h"
 #include "data/store/record.h"
@@ -56,16 +57,19 @@ class GarbageCollector {
   // Deletes up to `max_records` (> 0) records, in one batch. True when the pass is complete; then
   // Step must not be called again.
   Result<bool> Step(storage::Store* store, size_t max_records);
+  // What the records took in the store's tables that were deleted since the last call.
+  uint64_t TakeDeletedBytes() { return std::exchange(deleted_bytes_, 0); }
 
  private:
   // Deletes up to `left` records whose keys begin with `prefix`, from element_position_ on. Returns
   // how many more might have been deleted.
   size_t DeleteAll(storage::StoreIterator* records, const std::string& prefix, size_t left,
-                   storage::StoreBatch* batch) const;
+                   storage::StoreBatch* batch);
 
   std::string garbage_position_ = "g";
   // In the collection at garbage_position_, of an element or an expiry; empty: its beginning.
   std::string element_position_;
+  uint64_t deleted_bytes_ = 0;
 };
 
 // Gives the bytes of deleted records back to the disk (P35), piece by piece, so that the thread

@@ -250,6 +250,14 @@ Status ParseStoredMeta(std::string_view record, Meta* meta, std::string_view* va
   return Status::Ok();
 }
 
+std::optional<size_t> HeadBytesOfRecord(std::string_view record_key, std::string_view record) {
+  if (record_key.starts_with(kElementRecords)) return 0;
+  Meta meta;
+  std::string_view value;
+  if (!record_key.starts_with('m') || !ParseMeta(record, &meta, &value).ok()) return std::nullopt;
+  return record.size() - value.size();
+}
+
 std::string EncodeLarge(uint64_t generation) {
   std::string out(1, static_cast<char>(kRecordFormat));
   AppendFixed64(&out, generation);

@@ -164,6 +164,9 @@ void AppendMetaInPieces(std::string* out, const Meta& meta, const ValuePieces& p
 // empty, and `*pieces` has a value.
 Status ParseStoredMeta(std::string_view record, Meta* meta, std::string_view* value,
                        std::optional<ValuePieces>* pieces);
+// What of a large record stays in LevelDB (storage::ValueFileOptions): the meta of a key, which may
+// change by itself, and nothing of an element. Nullopt: all of it.
+std::optional<size_t> HeadBytesOfRecord(std::string_view record_key, std::string_view record);
 std::string EncodeLarge(uint64_t generation);
 [[nodiscard]] bool DecodeLarge(std::string_view value, uint64_t* generation);
 

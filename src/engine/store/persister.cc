@@ -13,26 +13,9 @@
 namespace holdfast::engine {
 namespace {
 
-// Records that one step of collecting dead ones looks at.
-constexpr size_t kCollectStep = 2000;
-// Between two looks at what histories have that is too old.
-constexpr int64_t kRemovePastMs = 1000;
-// Bytes that one step of a compaction rewrites, roughly: a fraction of a second, for which the
-// core's stores are not written.
-constexpr uint64_t kCompactStep = uint64_t{32} << 20;
-// The most that a compaction of LevelDB rewrites at once, but for rare ones: some files of one
-// level and what they overlap with in the next. More than that waits for room
-// (storage/fs/disk_room.h).
-constexpr uint64_t kMaxCompactionBytes = uint64_t{256} << 20;
-
 // What one entry counts at most of persist-queue-limit: others still have room beside a value that
 // is larger than all of it.
 uint64_t MostLoad(uint64_t limit) { return limit / 4 * 3; }
-
-// For the ShrinkGauge.
-uint64_t LiveBytes(const Partition& partition) {
-  return partition.keyspace().MemoryBytes() + partition.keyspace().MiddleBytes();
-}
 
 // The last entry that all other members have. Only a leader knows of any that they lack.
 uint64_t LastAtAllMembers(const raft::Group& group) {
@@ -88,6 +71,7 @@ void Persister::Add(Partition* partition, data::PersistJob job) {
   if (HasMuch(*slot)) WriteAllowed(slot);
   WriteForChangedValues();
   if (FoldIsDue(*slot)) Fold(slot);
+  if (withheld_load_ > 0) UpdatePace();
 }
 
 // Of many partitions none may have much by itself, and the core stops reading at the limit.
@@ -124,7 +108,14 @@ bool Persister::WriteIsDue(const Slot& slot) const {
          core_->clock().MonotonicMs() - slot.oldest_ms >= core_->config().flush_interval_ms;
 }
 
+void Persister::UpdatePace() {
+  const int64_t now_ms = core_->clock().MonotonicMs();
+  withheld_load_ = pace_.Withheld(now_ms, QueueLimit());
+  if (withheld_load_ > 0 && saturated()) core_->WakeAt(now_ms + 1);
+}
+
 void Persister::Pump(bool force) {
+  UpdatePace();
   for (auto& slot : slots_) {
     if (force || WriteIsDue(*slot)) WriteAllowed(slot.get());
     Tidy(slot.get());
@@ -157,6 +148,7 @@ void Persister::Write(Slot* slot) {
     slot->missed_write = true;
     return;
   }
+  slot->missed_write = false;
   if (slot->pending.applied_index == slot->stored_index) {
     slot->oldest_ms = 0;
     return;
@@ -178,7 +170,10 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;
   ++writing_;
-  ++jobs_under_way_;
+  if (jobs_under_way_++ == 0 && job->load >= QueueLimit() / 4) {
+    pace_.JobBegins(core_->clock().MonotonicMs(), pending_load_);
+    UpdatePace();
+  }
   const bool posted = thread_.TryPost([this, slot, job, purge_above = core_->budget().purge_above] {
     data::PersistStats stats;
     const Status status = data::PersistEntries(slot->store.get(), *job, true, &stats);
@@ -252,10 +247,7 @@ void Persister::Folded(Slot* slot, data::PersistJob job) {
   const uint64_t unneeded =
       std::min(slot->pending.folded.last_index, LastAtAllMembers(replica->group()));
   if (unneeded > slot->stored_index) replica->Compact(unneeded);
-  // What has found the store busy meanwhile.
-  if (slot->missed_write || WriteIsDue(*slot)) WriteAllowed(slot);
-  CheckWaiters();
-  Tidy(slot);
+  GoOn(slot);
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
 }
 
@@ -265,6 +257,8 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   slot->writing = false;
   --writing_;
   --jobs_under_way_;
+  pace_.JobEnds(core_->clock().MonotonicMs());
+  UpdatePace();
   slot->stored_index = index;
   slot->changed_bytes = 0;
   slot->store_bytes = store_bytes;
@@ -283,7 +277,6 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   if (auto changes = slot->partition->histories().recent().Stored(index); !changes.empty()) {
     FreeLater(std::make_shared<data::RecentChanges::Chunks>(std::move(changes)));
   }
-  if (stats.removed > 0) slot->has_garbage = true;
   stats_.bytes_written += stats.bytes_written;
   // The store is synced up to here: memory, log and old segments may forget it.
   slot->partition->replica()->Compact(index);
@@ -294,15 +287,10 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
     core_->log().RemoveObsolete({{slot->partition->id(), index}});
   }
   CheckWaiters();
-  // Before the next write, or a store that is behind would keep all of its past.
-  slot->effects_since_removal += stats.effects;
-  if (!slot->hold.has_value() && !slot->rebuild.has_value() && RemovalIsDue(*slot)) {
-    RemovePast(slot);
-  }
+  KeepPace(slot, stats);
   if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) {
     WriteAllowed(slot);
   }
-  slot->gauge.Written(stats.bytes_written, LiveBytes(*slot->partition));
   Tidy(slot);
   // After Tidy, or a short queue would leave it no turn.
   for (const auto& next : slots_) {
@@ -311,47 +299,6 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
   if (stats.effects > 0) DropValues();
   TellCaughtUp();
-}
-
-void Persister::Tidy(Slot* slot) {
-  if (slot->hold.has_value()) return ShowIfThere(slot);
-  ContinueRebuild(slot);
-  // Its children copy it as it is.
-  if (slot->partition->is_sealed()) return;
-  if (RemovalIsDue(*slot)) {
-    RemovePast(slot);
-  } else if (CollectIsDue(*slot)) {
-    Collect(slot);
-  } else if (!slot->writing && (slot->has_garbage || slot->garbage_collector != nullptr)) {
-    CollectGarbage(slot);
-  } else if (CompactIsDue(slot)) {
-    Compact(slot);
-  } else if (HasIdleBuffer(*slot)) {
-    FreeBuffer(slot);
-  }
-}
-
-bool Persister::HasIdleBuffer(const Slot& slot) const {
-  constexpr uint64_t kWorthBytes = uint64_t{2} << 20;
-  constexpr int64_t kIdleMs = 2000;
-  return slot.written_bytes >= kWorthBytes && slot.oldest_ms == 0 && !slot.writing &&
-         !compacting_ && core_->clock().MonotonicMs() - slot.written_ms >= kIdleMs &&
-         !core_->draining() && !core_->DiskIsFull();
-}
-
-void Persister::FreeBuffer(Slot* slot) {
-  slot->writing = compacting_ = true;
-  ++writing_;
-  const bool posted = thread_.TryPost([this, slot] {
-    slot->store->WriteBufferOut();
-    PurgeAllocator();
-    core_->PostFromAnyThread([this, slot, store_bytes = slot->store->ApproximateBytes("", "")] {
-      slot->written_bytes = 0;
-      slot->store_bytes = store_bytes;
-      Compacted(slot, /*finished=*/false);
-    });
-  });
-  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
 }
 
 namespace {
@@ -414,180 +361,6 @@ Persister::Slot* Persister::Find(const Partition* partition) const {
     if (slot->partition == partition) return slot.get();
   }
   return removed_.get();
-}
-
-bool Persister::CollectIsDue(const Slot& slot) const {
-  if (slot.writing) return false;
-  return slot.in_pass || (slot.collect_at.has_value() && *slot.collect_at <= slot.stored_index);
-}
-
-void Persister::Collect(Slot* slot) {
-  // A flush while a pass is under way asks for another one, behind it.
-  if (!slot->in_pass) slot->collect_at.reset();
-  slot->in_pass = false;
-  slot->writing = true;
-  ++writing_;
-  const bool posted = thread_.TryPost(
-      [this, slot, first = slot->partition->slots().first, last = slot->partition->slots().last] {
-        if (slot->collector == nullptr) {
-          // What is dead is what the store says is dead. The memory runs ahead of it: records of a
-          // database whose flush is not stored yet are still needed.
-          Result<data::DatabaseMap> live = data::ReadDatabases(slot->store.get());
-          if (!live.ok()) Fatal("LevelDB collection failed, ending: " + live.status().message());
-          slot->collector = std::make_unique<data::DeadRecordCollector>(first, last, live.value());
-        }
-        Result<bool> step = slot->collector->Step(slot->store.get(), kCollectStep);
-        if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
-        core_->PostFromAnyThread([this, slot, finished = step.value()] {
-          slot->writing = false;
-          --writing_;
-          if (finished) {
-            slot->collector = nullptr;
-          } else {
-            slot->in_pass = true;
-          }
-          ContinueRebuild(slot);
-          CheckWaiters();
-        });
-      });
-  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
-}
-
-void Persister::CollectGarbage(Slot* slot) {
-  // What becomes garbage while a pass is under way may lie behind it.
-  if (slot->garbage_collector == nullptr) {
-    slot->garbage_collector = std::make_unique<data::GarbageCollector>();
-    slot->has_garbage = false;
-  }
-  slot->writing = true;
-  ++writing_;
-  const bool posted = thread_.TryPost([this, slot] {
-    Result<bool> step = slot->garbage_collector->Step(slot->store.get(), kCollectStep);
-    if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
-    core_->PostFromAnyThread([this, slot, finished = step.value()] {
-      slot->writing = false;
-      --writing_;
-      if (finished) slot->garbage_collector = nullptr;
-      ContinueRebuild(slot);
-      CheckWaiters();
-    });
-  });
-  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
-}
-
-bool Persister::RemovalIsDue(const Slot& slot) const {
-  return !slot.writing && !slot.partition->is_sealed() &&
-         slot.partition->keyspace().map().next != slot.no_past_below &&
-         core_->clock().MonotonicMs() >= slot.past_at_ms && !core_->draining();
-}
-
-void Persister::RemovePast(Slot* slot) {
-  if (slot->past_remover == nullptr) {
-    slot->past_remover = std::make_unique<data::PastRemover>(slot->partition->slots());
-  }
-  slot->writing = true;
-  ++writing_;
-  // It has to keep pace with the writes: it may remove twice the records that they have added.
-  const uint64_t steps = 1 + 2 * std::exchange(slot->effects_since_removal, 0) / kCollectStep;
-  const bool posted = thread_.TryPost([this, slot, steps, has_room = !core_->DiskIsFull()] {
-    bool finished = false;
-    for (uint64_t i = 0; i < steps && !finished; ++i) {
-      const Result<bool> step = slot->past_remover->Step(slot->store.get(), kCollectStep, has_room);
-      if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
-      finished = step.value();
-    }
-    const bool measures = finished || steps > 1;
-    Result<std::vector<data::PastFigures>> figures = std::vector<data::PastFigures>();
-    if (measures) figures = slot->past_remover->Measure(slot->store.get(), core_->clock().WallMs());
-    if (!figures.ok()) Fatal("LevelDB read failed, ending: " + figures.status().message());
-    core_->PostFromAnyThread(
-        [this, slot, finished, measures, figures = std::move(figures).value()]() mutable {
-          slot->writing = false;
-          --writing_;
-          if (finished) {
-            slot->past_at_ms = core_->clock().MonotonicMs() + kRemovePastMs;
-            slot->no_past_below = slot->past_remover->clean_below();
-          }
-          if (measures) slot->partition->histories().TakeFigures(std::move(figures));
-          // The next step doesn't wait for a tick.
-          if (WriteIsDue(*slot)) WriteAllowed(slot);
-          CheckWaiters();
-          Tidy(slot);
-        });
-  });
-  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
-}
-
-uint64_t Persister::Slot::BufferedBytes() const {
-  return std::min<uint64_t>(written_bytes, storage::LevelStoreOptions().write_buffer_bytes);
-}
-
-uint64_t Persister::CompactionBytes() const {
-  uint64_t largest = 0;
-  for (const auto& slot : slots_) {
-    largest = std::max(largest, slot->store_bytes + slot->BufferedBytes());
-  }
-  return std::min(largest, kMaxCompactionBytes);
-}
-
-// A piece needs room for its new files before the old ones go: for what LevelDB has in its buffer,
-// and for what is left of the store's keys. It may come from the reserve, since this is what gives
-// the room of deleted keys back on a full disk (P43).
-uint64_t Persister::RoomForPiece(const Slot& slot) {
-  const uint64_t most = std::min(kCompactStep, slot.store_bytes);
-  const data::Keyspace& keyspace = slot.partition->keyspace();
-  const uint64_t left = keyspace.has_cold() ? most : std::min(most, keyspace.MemoryBytes());
-  return left + slot.BufferedBytes();
-}
-
-bool Persister::CompactIsDue(Slot* slot) {
-  if (slot->writing || compacting_ || core_->draining()) return false;
-  if (core_->log().free_bytes() < RoomForPiece(*slot)) return false;
-  if (slot->compactor != nullptr) return true;
-  const Partition& partition = *slot->partition;
-  const uint64_t live = LiveBytes(partition);
-  if (!slot->shrunk.has_value()) {
-    const bool helps = core_->DiskIsFull() && slot->gauge.DueOnFullDisk(live);
-    if (!slot->gauge.Due(live) && !helps) return false;
-    slot->shrunk = Slot::Shrunk{partition.memory_end(), live};
-  }
-  // The memory runs ahead of the store: what made it due has to be stored first, and the records of
-  // flushed databases have to be collected.
-  if (slot->stored_index < slot->shrunk->index) return false;
-  if (slot->collect_at.has_value()) return false;
-  if (slot->has_garbage || slot->garbage_collector != nullptr) return false;
-  slot->gauge.PassBegins(std::max(slot->shrunk->live_bytes, live));
-  slot->shrunk.reset();
-  slot->compactor =
-      std::make_unique<data::StoreCompactor>(partition.slots().first, partition.slots().last);
-  return true;
-}
-
-void Persister::Compact(Slot* slot) {
-  slot->writing = compacting_ = true;
-  ++writing_;
-  const bool posted = thread_.TryPost([this, slot] {
-    Result<bool> step = slot->compactor->Step(slot->store.get(), kCompactStep);
-    if (!step.ok()) Fatal("LevelDB compaction failed, ending: " + step.status().message());
-    core_->PostFromAnyThread([this, slot, finished = step.value()] { Compacted(slot, finished); });
-  });
-  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
-}
-
-void Persister::Compacted(Slot* slot, bool finished) {
-  slot->writing = compacting_ = false;
-  --writing_;
-  if (finished) slot->compactor = nullptr;
-  // What has become due meanwhile goes first; the next piece comes with a later tick.
-  if (HasMuch(*slot)) WriteAllowed(slot);
-  ContinueRebuild(slot);
-  CheckWaiters();
-}
-
-void Persister::CollectDead(Partition* partition) {
-  for (auto& slot : slots_) {
-    if (slot->partition == partition) slot->collect_at = partition->memory_end();
-  }
 }
 
 void Persister::Flush(absl::AnyInvocable<void()> done) {

@@ -24,6 +24,7 @@
 #include "data/store/persist.h"
 #include "engine/store/shrink_gauge.h"
 #include "engine/store/store_delay.h"
+#include "engine/store/write_pace.h"
 #include "partition/partition.h"
 #include "storage/io_thread.h"
 #include "storage/store/store.h"
@@ -71,9 +72,11 @@ class Persister {
 
   // Bytes of entries that are committed and not yet in the store.
   uint64_t pending_bytes() const { return pending_bytes_; }
-  // Whether the core must stop taking in work: that is too much, or too many changed values can't
-  // leave memory. One large entry alone isn't too much, however large.
+  // Whether writes must wait: that is too much, or too many changed values can't leave memory. One
+  // large entry alone isn't too much, however large.
   bool saturated() const;
+  // Whether those may pass nevertheless that add next to nothing.
+  bool TakesLightWrites() const { return pending_load_ <= 2 * QueueLimit(); }
   // Whether the partition may follow on. A leader is confirmed no more entries while the stores are
   // behind, or when the partition has committed much that isn't final until other partitions have
   // committed more (txn/resolver.h).
@@ -175,12 +178,26 @@ class Persister {
     uint64_t BufferedBytes() const;
     int64_t oldest_ms = 0;  // monotonic; when the oldest pending entry came; 0: there is none
     bool writing = false;
-    bool missed_write = false;   // one was asked for while `writing`, since the last fold began
+    bool missed_write =
+        false;  // one was asked for while `writing`, since the last write or fold began
     uint64_t changed_bytes = 0;  // ColdValues::changed_bytes of the job that is being written
     // Dead records are to be looked for once the store has reached this index.
     std::optional<uint64_t> collect_at;
-    bool in_pass = false;      // a pass has begun and goes on
     bool has_garbage = false;  // a pass for elements of deleted collections has to begin
+    // ---- REQUIRES: !writing.
+    bool HasDeadRecords() const;
+    bool HasGarbage() const { return has_garbage || garbage_collector != nullptr; }
+    // Of the last job, until a sweep has kept pace with it.
+    struct Unswept {
+      uint64_t records = 0;
+      uint64_t bytes = 0;
+    };
+    Unswept unswept;
+    // Of the passes of Store::Tidy.
+    bool is_untidy = true;  // the store has changed since the last one began
+    bool is_tidying = false;
+    uint64_t bytes_since_tidy = 0;
+    int64_t tidied_ms = 0;  // monotonic
     std::optional<RebuildRequest> rebuild;
     uint32_t reading = 0;  // pieces of value requests that are under way
     // Who got the store from HoldStore and has it still.
@@ -217,6 +234,18 @@ class Persister {
     Slot* slot;
     LoadedValues loaded;
   };
+  struct SweepOrder {
+    uint64_t steps = 0;  // of each collector
+    bool has_dead = false;
+    std::optional<storage::Store::TidyStep> tidy = {};
+  };
+  struct SweepDone {
+    bool has_ended_dead = false;
+    bool has_ended_garbage = false;
+    uint64_t garbage_bytes = 0;
+    std::optional<storage::Store::Tidied> tidied;
+    uint64_t store_bytes = 0;  // with `tidied`
+  };
   struct Waiter {
     std::map<Slot*, uint64_t> indexes;
     absl::AnyInvocable<void()> done;
@@ -247,23 +276,34 @@ class Persister {
   void DropHold(Slot* slot);
   void Written(Slot* slot, const data::PersistJob& job, uint64_t store_bytes,
                const data::PersistStats& stats);
-  void Collect(Slot* slot);
-  void CollectGarbage(Slot* slot);
-  bool RemovalIsDue(const Slot& slot) const;
-  void RemovePast(Slot* slot);
+  void UpdatePace();
   void ContinueRebuild(Slot* slot);
   Slot* Find(const Partition* partition) const;
-  bool CollectIsDue(const Slot& slot) const;
-  void Compact(Slot* slot);
+  void FreeGarbage();
+  void CheckWaiters();
+
+  // ---- persister_upkeep.cc
+  bool MayTidy(const Slot& slot) const;
+  // After a job, and before the next one.
+  void KeepPace(Slot* slot, const data::PersistStats& job);
+  // Background work on a store that isn't being written.
+  void Tidy(Slot* slot);
+  // After other work: what has found the store busy meanwhile, and else Tidy.
+  void GoOn(Slot* slot);
+  // REQUIRES for the rest: MayTidy, or the work is under way.
+  bool TidyIsDue(const Slot& slot) const;
+  bool SweepIsDue(const Slot& slot) const;
+  void Sweep(Slot* slot);
+  static SweepDone SweepStore(Slot* slot, const SweepOrder& order);  // on the persister thread
+  void Swept(Slot* slot, const SweepDone& done);
+  bool RemovalIsDue(const Slot& slot) const;
+  void RemovePast(Slot* slot);
   static uint64_t RoomForPiece(const Slot& slot);
   bool CompactIsDue(Slot* slot);
+  void Compact(Slot* slot);
   void Compacted(Slot* slot, bool finished);
   bool HasIdleBuffer(const Slot& slot) const;
   void FreeBuffer(Slot* slot);
-  void FreeGarbage();
-  // Background work on a store that isn't being written.
-  void Tidy(Slot* slot);
-  void CheckWaiters();
 
   // ---- persister_values.cc
   // How far memory may go above resident-memory. REQUIRES: that is set.
@@ -287,6 +327,8 @@ class Persister {
   std::optional<int64_t> until_ms_;  // see StayBehind
   uint64_t pending_bytes_ = 0;
   uint64_t pending_load_ = 0;  // the same, but a large value counts less; see saturated()
+  WritePace pace_;
+  uint64_t withheld_load_ = 0;  // by it, as of UpdatePace
   uint32_t writing_ = 0;
   uint32_t jobs_under_way_ = 0;  // those of writing_ that write entries
   bool compacting_ = false;      // one piece at a time, whatever the number of partitions

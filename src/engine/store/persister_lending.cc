@@ -139,7 +139,7 @@ void Persister::Return(Partition* partition, std::shared_ptr<storage::Store> sto
   slot->collect_at.reset();
   if (partition->keyspace().found_dead_records()) slot->collect_at = 0;
   slot->has_garbage = partition->keyspace().found_garbage();
-  slot->in_pass = false;
+  slot->is_tidying = false;
   slot->shrunk.reset();
   slot->gauge = ShrinkGauge();
   slot->gauge.Opened(bytes);

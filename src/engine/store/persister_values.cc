@@ -82,7 +82,8 @@ bool Persister::ChangedValuesFill(double part) const {
 
 // Changes that aren't committed stop no client: they may be waiting for other nodes.
 bool Persister::saturated() const {
-  return QueueIsFull() || (pending_bytes_ > 0 && ChangedValuesFill(kWritesWait));
+  return pending_load_ + withheld_load_ > QueueLimit() ||
+         (pending_bytes_ > 0 && ChangedValuesFill(kWritesWait));
 }
 
 void Persister::WriteForChangedValues() {

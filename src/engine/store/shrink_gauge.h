@@ -34,19 +34,29 @@ class ShrinkGauge {
     const uint64_t worth = std::max(live, kMinGarbageBytes);
     return Excess(peak_bytes_, live) >= worth && Excess(stored_bytes_, live) >= worth;
   }
+  // Elements of deleted collections were removed from the store, which took so much there.
+  void Collected(uint64_t bytes) { collected_bytes_ += bytes; }
+  // The same as Due by these, for keys whose size isn't known. The store takes `bytes` now.
+  bool DueByCollected(uint64_t bytes) const {
+    return collected_bytes_ >= std::max(bytes / 2, kMinGarbageBytes);
+  }
   // The same while the disk is full: nobody writes then, so LevelDB's own compactions don't come.
   bool DueOnFullDisk(uint64_t live) const {
     return Excess(stored_bytes_, live) >= std::max(live / 2, kMinGarbageBytes);
   }
   // A pass begins, which leaves `live` bytes. What is deleted while it runs counts for the next
   // one.
-  void PassBegins(uint64_t live) { stored_bytes_ = peak_bytes_ = live; }
+  void PassBegins(uint64_t live) {
+    stored_bytes_ = peak_bytes_ = live;
+    collected_bytes_ = 0;
+  }
 
  private:
   static uint64_t Excess(uint64_t held, uint64_t live) { return held > live ? held - live : 0; }
 
-  uint64_t stored_bytes_ = 0;  // at most so much is in the store, garbage included
-  uint64_t peak_bytes_ = 0;    // the most that the keys took
+  uint64_t stored_bytes_ = 0;     // at most so much is in the store, garbage included
+  uint64_t peak_bytes_ = 0;       // the most that the keys took
+  uint64_t collected_bytes_ = 0;  // since the last pass
 };
 
 }  // namespace holdfast::engine

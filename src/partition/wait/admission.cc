@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "partition/partition.h"
+#include "request/room_claim.h"
 
 namespace holdfast::engine {
 
@@ -71,10 +72,13 @@ Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request>
                                                  : !runs_.MayRunBeside(origin, requests))) {
       return Verdict::kFiber;
     }
-    // Clients of this core wait in their sessions (CoreState::Overloaded); here wait those of other
+    // Clients of this core wait in their sessions (Core::HoldsBack); here wait those of other
     // cores and nodes. The meta group's few writes may be what helps.
     const bool waits_for_store = is_next && !is_meta_ && host_->StoreIsBehind();
-    return waits_for_store && MayWrite(requests) ? Verdict::kStore : Verdict::kRun;
+    if (!waits_for_store || !MayWrite(requests)) return Verdict::kRun;
+    const bool passes =
+        host_->TakesLightWrites() && AreLightWrites(requests, keyspace_->map().in_memory);
+    return passes ? Verdict::kRun : Verdict::kStore;
   };
   // Both returns name this object, so that it is made in its place and not moved.
   Admission admission{judge_turn()};

@@ -25,6 +25,7 @@
 #include "storage/store/store.h"
 #include "storage/store/store_batch.h"
 #include "storage/store/table_check.h"
+#include "storage/store/value_store.h"
 
 namespace holdfast::storage {
 namespace {
@@ -136,19 +137,44 @@ struct Shared {
   std::atomic<uint64_t> buffered{0};  // the sum of LevelStore::buffered_
   std::atomic<uint64_t> open_stores{0};
   std::atomic<bool> takes_tables{kHasBuildTable};  // until LevelDB has ignored one
+  std::atomic<bool> allows_value_files{false};
   IoThread background;
 };
 
 class LevelStore final : public Store {
  public:
-  LevelStore(std::shared_ptr<Shared> shared, std::unique_ptr<LevelEnv> env, leveldb::DB* db,
-             std::string path)
-      : shared_(std::move(shared)), env_(std::move(env)), db_(db), path_(std::move(path)) {
+  LevelStore(std::shared_ptr<Shared> shared, std::string path)
+      : shared_(std::move(shared)),
+        env_(NewLevelEnv(shared_->fs, &shared_->background, LevelGuards::kOn,
+                         shared_->options.tables.get())),
+        path_(std::move(path)) {
     ++shared_->open_stores;
   }
   ~LevelStore() override {
     ForgetBuffered();
     --shared_->open_stores;
+  }
+
+  // REQUIRES: LevelDB isn't open, and no other thread asks for it.
+  Status Open(bool is_new) {
+    leveldb::Options options;
+    options.create_if_missing = is_new;
+    options.comparator = &shared_->order;
+    options.paranoid_checks = true;
+    options.env = env_->env();
+    options.info_log = &shared_->logger;
+    options.write_buffer_size = shared_->options.write_buffer_bytes;
+    options.max_open_files = shared_->options.max_open_files;
+    options.block_cache = shared_->cache.get();
+    options.max_file_size = shared_->options.max_file_bytes;
+    options.filter_policy = &shared_->filter;
+    options.compression =
+        shared_->options.compress ? leveldb::kSnappyCompression : leveldb::kNoCompression;
+    leveldb::DB* db = nullptr;
+    const leveldb::Status opened = leveldb::DB::Open(options, path_, &db);
+    db_.reset(db);
+    opened_manifest_bytes_ = ManifestBytes();
+    return Judge(opened);
   }
 
   Status Write(const StoreBatch& batch, bool sync) override {
@@ -184,10 +210,11 @@ class LevelStore final : public Store {
   Status Sync() override { return Write(StoreBatch(), true); }
 
   Status Get(std::string_view key, std::string* value) override {
+    const Db db = Use();
     RETURN_IF_ERROR(status());
     const uint64_t most_cached = shared_->most_cached;
     if (most_cached != 0 && shared_->cache->TotalCharge() > most_cached) shared_->cache->Prune();
-    const leveldb::Status got = db_->Get(Reading(), ToSlice(key), value);
+    const leveldb::Status got = db->Get(Reading(), ToSlice(key), value);
     // Not an error of the store, so Judge isn't asked.
     if (got.IsNotFound()) return Status::NotFound("no such record");
     return JudgeRead(got);
@@ -196,22 +223,20 @@ class LevelStore final : public Store {
   Status Scan(std::string_view start, std::string_view end,
               absl::FunctionRef<bool(std::string_view, std::string_view)> visitor) override {
     RETURN_IF_ERROR(status());
-    Iterator it(this, db_->NewIterator(Scanning()));
+    Iterator it(this);
     for (it.Seek(start); it.Valid(); it.Next()) {
       if ((!end.empty() && it.key() >= end) || !visitor(it.key(), it.value())) break;
     }
     return it.status();
   }
 
-  std::unique_ptr<StoreIterator> NewIterator() override {
-    return std::make_unique<Iterator>(this, db_->NewIterator(Scanning()));
-  }
+  std::unique_ptr<StoreIterator> NewIterator() override { return std::make_unique<Iterator>(this); }
 
   uint64_t ApproximateBytes(std::string_view start, std::string_view end) override {
     const std::string last(64, '\xff');
     const leveldb::Range range(ToSlice(start), ToSlice(end.empty() ? last : end));
     uint64_t bytes = 0;
-    db_->GetApproximateSizes(&range, 1, &bytes);
+    if (const Db db = Use()) db->GetApproximateSizes(&range, 1, &bytes);
     return bytes;
   }
 
@@ -230,7 +255,8 @@ class LevelStore final : public Store {
     RETURN_IF_ERROR(Write(bounds, /*sync=*/false));
     const leveldb::Slice first = ToSlice(start);
     const leveldb::Slice last = ToSlice(end);
-    db_->CompactRange(start.empty() ? nullptr : &first, end.empty() ? nullptr : &last);
+    if (const Db db = Use())
+      db->CompactRange(start.empty() ? nullptr : &first, end.empty() ? nullptr : &last);
     return status();
   }
 
@@ -238,7 +264,25 @@ class LevelStore final : public Store {
   void WriteBufferOut() override {
     const leveldb::Slice before("", 0);
     ForgetBuffered();
-    db_->CompactRange(&before, &before);
+    if (const Db db = Use()) db->CompactRange(&before, &before);
+  }
+
+  // Each table adds its first and last key to the manifest, which LevelDB writes anew only when it
+  // is opened.
+  Result<Tidied> Tidy(const TidyStep& step) override {
+    const std::lock_guard<std::mutex> writing(writer_mutex_);
+    RETURN_IF_ERROR(status());
+    const uint64_t bytes = ManifestBytes();
+    const uint64_t slack = shared_->options.manifest_slack_bytes;
+    const bool has_room = bytes + buffered_ <= step.room_bytes;
+    if (bytes <= slack || bytes == opened_manifest_bytes_ || !has_room) return Tidied::kAll;
+    if (bytes <= slack + 2 * ListTables().size()) return Tidied::kAll;
+    WriteBufferOut();  // or readers would wait for that, too
+    const std::lock_guard<std::mutex> lock(db_mutex_);
+    if (db_.use_count() > 1) return Tidied::kButForReaders;
+    db_.reset();
+    RETURN_IF_ERROR(Open(/*is_new=*/false));
+    return Tidied::kAll;
   }
 
   std::vector<std::string> Files() override {
@@ -269,10 +313,20 @@ class LevelStore final : public Store {
   }
 
  private:
+  // Keeps LevelDB open. Null: the store is dead, since it couldn't be opened again.
+  using Db = std::shared_ptr<leveldb::DB>;
+  Db Use() const {
+    const std::lock_guard<std::mutex> lock(db_mutex_);
+    return db_;
+  }
+
   // LevelDB's goes on behind a damaged block, where older versions of its records show through.
   class Iterator final : public StoreIterator {
    public:
-    Iterator(LevelStore* store, leveldb::Iterator* it) : store_(store), it_(it) {}
+    explicit Iterator(LevelStore* store)
+        : store_(store),
+          db_(store->Use()),
+          it_(db_ != nullptr ? db_->NewIterator(Scanning()) : leveldb::NewEmptyIterator()) {}
     void Seek(std::string_view key) override {
       it_->Seek(ToSlice(key));
       NoteStatus();
@@ -304,6 +358,7 @@ class LevelStore final : public Store {
 
     Status status_;
     LevelStore* const store_;
+    const Db db_;
     const std::unique_ptr<leveldb::Iterator> it_;
   };
 
@@ -336,12 +391,25 @@ class LevelStore final : public Store {
     return options;
   }
 
+  // A line " number:bytes[first key .. last key]" for each.
+  std::string ListTables() const {
+    std::string tables;
+    if (const Db db = Use()) CHECK(db->GetProperty("leveldb.sstables", &tables));
+    return tables;
+  }
+
+  uint64_t ManifestBytes() const {
+    uint64_t bytes = 0;
+    for (const auto& [file, synced] : env_->FramedFiles()) {
+      if (!file.ends_with(".log")) bytes += synced;
+    }
+    return bytes;
+  }
+
   // The directory also has tables that are being written, or are about to go.
   std::map<std::string, uint64_t> FileSizes() {
     std::map<std::string, uint64_t> files = env_->FramedFiles();
-    std::string tables;  // a line " number:bytes[keys]" for each
-    CHECK(db_->GetProperty("leveldb.sstables", &tables));
-    std::istringstream lines(tables);
+    std::istringstream lines(ListTables());
     for (std::string line; std::getline(lines, line);) {
       uint64_t number, bytes;
       char colon;
@@ -381,8 +449,10 @@ class LevelStore final : public Store {
 
   const std::shared_ptr<Shared> shared_;
   const std::unique_ptr<LevelEnv> env_;
-  const std::unique_ptr<leveldb::DB> db_;
   const std::string path_;
+  mutable std::mutex db_mutex_;
+  Db db_;  // changed with both db_mutex_ and writer_mutex_, and read with either
+  uint64_t opened_manifest_bytes_ = 0;
   std::atomic<uint64_t> buffered_{0};  // in the buffer that is being filled, roughly
   // Keeps other writes from between a table's mark and its records (level_table.h).
   std::mutex writer_mutex_;
@@ -404,30 +474,10 @@ class LevelStoreFactory final : public StoreFactory {
     auto is_new = IsNew(path);
     if (!is_new.ok()) return shared_->Report(path, is_new.status());
 
-    auto env =
-        NewLevelEnv(fs, &shared_->background, LevelGuards::kOn, shared_->options.tables.get());
-    leveldb::Options options;
-    options.create_if_missing = is_new.value();
-    options.comparator = &shared_->order;
-    options.paranoid_checks = true;
-    options.env = env->env();
-    options.info_log = &shared_->logger;
-    options.write_buffer_size = shared_->options.write_buffer_bytes;
-    options.max_open_files = shared_->options.max_open_files;
-    options.block_cache = shared_->cache.get();
-    options.max_file_size = shared_->options.max_file_bytes;
-    options.filter_policy = &shared_->filter;
-    options.compression =
-        shared_->options.compress ? leveldb::kSnappyCompression : leveldb::kNoCompression;
-    leveldb::DB* db = nullptr;
-    const leveldb::Status opened = leveldb::DB::Open(options, path, &db);
-    if (!opened.ok()) {
-      RETURN_IF_ERROR(env->failure());
-      return shared_->Report(path, opened);
-    }
-    auto store = std::make_unique<LevelStore>(shared_, std::move(env), db, path);
-    RETURN_IF_ERROR(store->status());
-    return std::unique_ptr<Store>(std::move(store));
+    auto tables = std::make_unique<LevelStore>(shared_, path);
+    RETURN_IF_ERROR(tables->Open(is_new.value()));
+    return ValueStore::Open(std::move(tables),
+                            {fs, path, &shared_->options, &shared_->allows_value_files});
   }
 
   // Renamed first: a half removed store must not be found by Open, which would make a new one out
@@ -464,6 +514,8 @@ class LevelStoreFactory final : public StoreFactory {
     shared_->most_cached = is_smaller ? most.block_cache : 0;
   }
 
+  void AllowValueFiles() override { shared_->allows_value_files = true; }
+
   StoreMemory memory() const override {
     return {.write_buffers = shared_->buffered, .block_cache = shared_->cache->TotalCharge()};
   }
@@ -479,7 +531,8 @@ class LevelStoreFactory final : public StoreFactory {
     bool has_data = false;
     for (const std::string& name : names.value()) {
       if (name == "CURRENT") return false;
-      has_data = has_data || name.ends_with(".ldb") || name.ends_with(".log");
+      has_data = has_data || name.ends_with(".ldb") || name.ends_with(".log") ||
+                 name.ends_with(kValueFileSuffix);
     }
     if (has_data) return Status::Corruption(path + ": the file CURRENT is missing");
     return true;

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -103,6 +104,15 @@ class Store {
   // kNotFound when there is none.
   virtual Status Get(std::string_view key, std::string* value) = 0;
 
+  // ---- Of a large record the store may keep the end, its *body*, apart from its *head*
+  // (ValueFileOptions). Any other record is all head.
+  virtual Status GetHead(std::string_view key, std::string* head, bool* has_body);
+  // Adds to `batch` a put of the record with another head, and the body that it has now.
+  // REQUIRES: it has a body; the batch goes to this store, before the next Tidy.
+  virtual Status PutHead(std::string_view key, std::string_view head, StoreBatch* batch);
+  // As NewIterator, but its values are the heads.
+  virtual std::unique_ptr<StoreIterator> NewHeadIterator() { return NewIterator(); }
+
   // Visits [start, end) in key order until `visitor` returns false; an empty `end` is the end of
   // the store. Sees one state of the store throughout.
   virtual Status Scan(
@@ -112,6 +122,7 @@ class Store {
   virtual std::unique_ptr<StoreIterator> NewIterator() = 0;
 
   // Roughly the bytes on disk between `start` and `end` (as in Scan); recent writes may be missing.
+  // Bodies count only for the whole store.
   virtual uint64_t ApproximateBytes(std::string_view start, std::string_view end) = 0;
 
   // Rewrites the files of [start, end), so that deleted bytes return to the disk. Slow; writes of
@@ -120,6 +131,19 @@ class Store {
   virtual Status CompactRange(std::string_view start, std::string_view end) = 0;
   // Writes the buffer of recent changes to a file, and frees its memory. Slow.
   virtual void WriteBufferOut() {}
+
+  // A step of a pass that frees what compactions don't: dead bodies, and LevelDB's list of its
+  // former tables. Other writers wait meanwhile.
+  struct TidyStep {
+    uint64_t bytes = 1;                // of files that it goes through, roughly; more than 0
+    uint64_t room_bytes = UINT64_MAX;  // on the disk; it leaves alone what would need more
+  };
+  enum class Tidied : uint8_t {
+    kInPart,  // the pass goes on with the next call
+    kAll,
+    kButForReaders,  // another pass will free what iterators keep now
+  };
+  virtual Result<Tidied> Tidy(const TidyStep& /*step*/) { return Tidied::kAll; }
 
   // The paths of the files that have its records now.
   virtual std::vector<std::string> Files() { return {}; }
@@ -162,8 +186,23 @@ class StoreFactory {
 
   // Keeps the stores within this, roughly, from their next use on. 0: as they were opened.
   virtual void LimitMemory(const StoreMemory& /*most*/) {}
+  // Lets its stores begin to write value files, which 0.5.0 can't read.
+  virtual void AllowValueFiles() {}
   // Without the buffers that are being written to files.
   virtual StoreMemory memory() const { return {}; }
+};
+
+// Which bodies go into value files (storage/store/value_store.h). Any store reads those that it
+// has.
+struct ValueFileOptions {
+  // The size of a large record's head; nullopt: it stays whole. Null: all records do.
+  std::optional<size_t> (*head_bytes)(std::string_view key, std::string_view value) = nullptr;
+  size_t least_bytes = 512;  // of a large record
+  // So many bytes of large records stay in the tables of a store that has no value files yet.
+  uint64_t bytes_before_begin = uint64_t{4} << 20;
+  uint64_t file_bytes = uint64_t{16} << 20;  // a file that has reached this gets no more
+  // A record that 0.5.0 reads first. Beside value files it begins with the byte 6 there.
+  std::string guard_key = {};
 };
 
 struct LevelStoreOptions {
@@ -177,6 +216,9 @@ struct LevelStoreOptions {
       tables;  // descriptors, for the stores of all factories; null: no bound
   size_t max_file_bytes = size_t{8} << 20;
   bool compress = true;  // Snappy
+  ValueFileOptions value_files = {};
+  // What the manifest may take beyond twice the list of the present tables.
+  uint64_t manifest_slack_bytes = uint64_t{2} << 20;
   // Hears of each bad checksum, missing file or unreadable block, on the thread that has found it.
   std::function<void(const std::string& store, const Status& damage)> on_damage;
 };

@@ -75,6 +75,15 @@ Status Store::WriteTable(StoreBatch* batch, std::span<const StoreChange> sorted)
   return Write(*batch, /*sync=*/true);
 }
 
+Status Store::GetHead(std::string_view key, std::string* head, bool* has_body) {
+  *has_body = false;
+  return Get(key, head);
+}
+
+Status Store::PutHead(std::string_view, std::string_view, StoreBatch*) {
+  return Status::InvalidArgument("the records of this store have no bodies");
+}
+
 leveldb::WriteBatch* LevelBatch(const StoreBatch& batch) { return &batch.rep().batch; }
 
 }  // namespace holdfast::storage
