@@ -104,6 +104,8 @@ void Core::Run() { loop_.Run(); }
 
 bool Core::TurnEnd() {
   if (const int64_t at_ms = TakeDeferredTickMs(); at_ms != 0) ArmTick(at_ms);
+  // The thread that was to commit here may be busy with a long command.
+  if (transport_ == nullptr) replicas_->OnDurable();
   if (!to_resume_.empty()) ResumeAll(&to_resume_);
   EndTurnsOfOthers();
   if (transport_ != nullptr) AskForSharedRounds();
@@ -258,8 +260,6 @@ void Core::ArmTick(int64_t at_ms) {
 void Core::Tick() {
   tick_at_ms_ = 0;
   replicas_->Tick();
-  // The thread that was to commit here may be busy with a long command.
-  if (transport_ == nullptr) replicas_->OnDurable();
   const int64_t now_ms = clock().MonotonicMs();
   int64_t next = now_ms + std::max<int64_t>(1, 1000 / config_.hz);
   if (replicas_->NeedsTicks()) next = now_ms + 10;

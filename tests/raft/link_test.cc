@@ -76,6 +76,31 @@ TEST_CASE("raft group: a follower's read waits for a linked entry") {
   CHECK(world.violations().empty());
 }
 
+TEST_CASE("raft group: a testimony names a linked entry, and holds for its term alone") {
+  World world;
+  Found(&world);
+  Group& leader = *world.At(kLeader).group;
+  const Group& follower = *world.At(kFollower).group;
+  const uint64_t term = leader.term();
+  CHECK(leader.witnesses() == Witnesses{2, 3});
+  CHECK(follower.testimony().For(kLeader, term) == 0);
+  CHECK_FALSE(follower.testimony().For(3, term).has_value());
+  world.Step(kLeader, Propose{std::make_shared<const std::string>("x")});
+  CHECK(leader.testimony().For(kFollower, term) == leader.last_index() - 1);
+  leader.Link(leader.last_index());
+  CHECK(leader.testimony().For(kFollower, term) == leader.last_index());
+  CHECK_FALSE(leader.testimony().For(kFollower, term + 1).has_value());
+  CHECK_FALSE(leader.testimony().For(4, term).has_value());
+  REQUIRE(world.Settle());
+  world.Step(kLeader, TransferLeadership{3});
+  REQUIRE(world.Settle());
+  REQUIRE(follower.leader() == 3);
+  CHECK_FALSE(follower.testimony().For(kLeader, term).has_value());
+  CHECK_FALSE(leader.testimony().For(kFollower, term).has_value());
+  CHECK_FALSE(leader.IsWitness(kFollower, term));
+  CHECK(follower.IsWitness(3, follower.term()));
+}
+
 TEST_CASE("raft group: several reads of followers wait for one linked entry") {
   constexpr NodeId kOtherFollower = 3;
   World world;

@@ -31,7 +31,6 @@ enum class Mutant : uint8_t {
   kRoundReused,          // reads wait for a round that may have begun before them
   kReadsUncommitted,     // reads wait for their round only, not for the entries they saw
   kFollowersRead,        // a node that doesn't lead answers reads from its memory
-  kTestimonyKept,        // a node that has voted in a later term goes on confirming shared rounds
   kTestimonyBehind,      // a leader confirms a follower's shared round without its commit index
   kMemoryKept,           // who steps down keeps what was not committed
   kRebuiltTooEarly,      // what is read again is read before the store is up to date
@@ -188,11 +187,7 @@ inline bool IsOfFormerTerms(Mutant mutant) {
   return mutant >= Mutant::kTermNotCompared && mutant <= Mutant::kUndoneOvertaken;
 }
 inline bool IsOfSendersReads(Mutant mutant) {
-  return mutant == Mutant::kTermPublishedLate || mutant == Mutant::kMinorityConfirms ||
-         mutant == Mutant::kTestimonyKept;
-}
-inline bool IsOfSharedRounds(Mutant mutant) {
-  return mutant == Mutant::kTestimonyKept || mutant == Mutant::kTestimonyBehind;
+  return mutant == Mutant::kTermPublishedLate || mutant == Mutant::kMinorityConfirms;
 }
 inline bool IsOfHandovers(Mutant mutant) {
   return mutant == Mutant::kChangeNotNoted || mutant == Mutant::kParcelGapAdopted ||

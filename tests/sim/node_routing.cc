@@ -45,8 +45,6 @@ void Node::Testify(uint32_t number, const raft::Group& group) {
   const engine::SlotMap::Row* const row = map().Find(number);
   if (row == nullptr) return;
   raft::Testimony testimony = group.testimony();
-  const bool has_followed = row->standing->testimony().leader != raft::kNoNode;
-  if (mutant_ == Mutant::kTestimonyKept && has_followed) return;
   if (mutant_ == Mutant::kTestimonyBehind) testimony.read_index = 0;
   row->standing->NoteTestimony(testimony);
 }

@@ -59,7 +59,8 @@ void ChooseBySeed(uint64_t seed, Mutant mutant, NodeOptions* options) {
   options->gives_way = seed % 4 == 1;
   options->piece_bytes = seed % 2 == 0 ? 2 : 0;  // most values are longer than a few of them
   options->folds = seed % 13 >= 9;
-  options->shares_rounds = mutant == Mutant::kNone ? seed % 23 >= 13 : IsOfSharedRounds(mutant);
+  options->shares_rounds =
+      mutant == Mutant::kNone ? seed % 23 >= 13 : mutant == Mutant::kTestimonyBehind;
   // These have distributed transactions, and many of their writes end in doubt.
   options->is_impatient =
       mutant == Mutant::kNone ? seed % 42 == 14 : mutant == Mutant::kDoubtForgotten;

@@ -11,7 +11,7 @@ from resp import Client, Closed
 def flip_a_byte(directory: Path, dice: random.Random) -> bool:
     """In a file of one of a node's stores, mostly a table. False: it has just gone, or is empty."""
     with contextlib.suppress(FileNotFoundError, IndexError, ValueError):
-        pattern = dice.choice(["*.ldb"] * 4 + ["*.log", "MANIFEST-*"])
+        pattern = dice.choice(["*.ldb"] * 4 + ["*.log", "MANIFEST-*", "*.values"])
         with dice.choice(sorted(directory.rglob(pattern))).open("r+b") as file:
             at = file.seek(dice.randrange(file.seek(0, 2)))
             byte = file.read(1)[0]

@@ -186,7 +186,7 @@ void Persister::Swept(Slot* slot, const SweepDone& done) {
   if (done.tidied.has_value()) {
     slot->store_bytes = done.store_bytes;
     slot->is_tidying = done.tidied == kInPart;
-    slot->is_untidy |= done.tidied == kButForReaders;
+    slot->is_untidy |= done.tidied == kButForReaders || core_->DiskIsFull();
     slot->tidied_ms = core_->clock().MonotonicMs();
   }
   if (FoldIsDue(*slot) && !WriteIsDue(*slot) && !slot->missed_write) Fold(slot);

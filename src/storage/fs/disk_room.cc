@@ -27,8 +27,9 @@ Status StatusOf(const Result<T>& result) {
   return result.status();
 }
 
-// LevelDB's tables; its logs and manifests are small, and written with its lock held.
-bool IsTable(std::string_view path) { return path.ends_with(".ldb"); }
+// LevelDB's tables, and value files; its logs and manifests are small, and written with its lock
+// held.
+bool IsTable(std::string_view path) { return path.ends_with(".ldb") || path.ends_with(".values"); }
 
 // A segment, or another file beside them: the log stands still while any of these waits.
 bool IsOfLog(std::string_view path) { return path.substr(0, path.rfind('/')).ends_with("/wal"); }

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <cstdarg>
 #include <cstdio>
+#include <future>
 #include <map>
 #include <mutex>
 #include <sstream>
@@ -277,7 +278,12 @@ class LevelStore final : public Store {
     const bool has_room = bytes + buffered_ <= step.room_bytes;
     if (bytes <= slack || bytes == opened_manifest_bytes_ || !has_room) return Tidied::kAll;
     if (bytes <= slack + 2 * ListTables().size()) return Tidied::kAll;
-    WriteBufferOut();  // or readers would wait for that, too
+    // Readers would wait for these, too.
+    WriteBufferOut();
+    std::promise<void> is_idle;
+    const std::future<void> compactions = is_idle.get_future();
+    CHECK(shared_->background.TryPost([end = std::move(is_idle)]() mutable { end.set_value(); }));
+    compactions.wait();
     const std::lock_guard<std::mutex> lock(db_mutex_);
     if (db_.use_count() > 1) return Tidied::kButForReaders;
     db_.reset();

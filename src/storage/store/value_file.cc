@@ -18,7 +18,7 @@ namespace {
 
 constexpr char kValueFormat = 6;
 constexpr size_t kValueMarkBytes = 1 + sizeof(uint64_t);
-constexpr size_t kSegmentHeaderBytes = sizeof(uint64_t) + 2 * sizeof(uint32_t);
+constexpr size_t kValueHeaderBytes = sizeof(uint64_t) + 2 * sizeof(uint32_t);
 
 uint32_t ValueChecksum(std::string_view bytes, uint64_t seed = 0) {
   return static_cast<uint32_t>(Hash64(bytes, seed));
@@ -118,11 +118,11 @@ Status ForEachBody(const RandomAccessFile& file, uint64_t bytes,
                    absl::FunctionRef<Status(std::string_view, const ValuePlace&)> visit) {
   for (uint64_t begin = 0; begin < bytes;) {
     std::string header;
-    RETURN_IF_ERROR(AppendFromFile(file, begin, kSegmentHeaderBytes, &header));
+    RETURN_IF_ERROR(AppendFromFile(file, begin, kValueHeaderBytes, &header));
     const uint64_t body_bytes = LoadFixed64(header.data());
     const uint32_t index_bytes = LoadFixed32(header.data() + sizeof(uint64_t));
     const uint32_t checksum = LoadFixed32(header.data() + sizeof(uint64_t) + sizeof(uint32_t));
-    ValuePlace place{.offset = begin + kSegmentHeaderBytes};
+    ValuePlace place{.offset = begin + kValueHeaderBytes};
     const uint64_t index_at = place.offset + body_bytes;
     if (body_bytes > bytes || index_at + index_bytes > bytes) return DamagedAt(begin);
     std::string index;
@@ -145,7 +145,7 @@ Status ForEachBody(const RandomAccessFile& file, uint64_t bytes,
 ValueSegment::ValueSegment(uint64_t file, uint64_t offset, bool compresses)
     : file_(file),
       begin_(offset),
-      end_(offset + kSegmentHeaderBytes),
+      end_(offset + kValueHeaderBytes),
       untried_bytes_(compresses ? 0 : UINT64_MAX) {}
 
 ValuePlace ValueSegment::Add(std::string_view key, std::string_view body) {
@@ -180,7 +180,7 @@ Result<uint64_t> ValueSegment::Write(WritableFile* file) {
   // The syncs of the write-ahead log wait behind each step.
   constexpr size_t kStepBytes = size_t{2} << 20;
   CHECK(index_.size() <= UINT32_MAX);
-  const uint64_t body_bytes = end_ - begin_ - kSegmentHeaderBytes;
+  const uint64_t body_bytes = end_ - begin_ - kValueHeaderBytes;
   std::string header;
   AppendFixed64(&header, body_bytes);
   AppendFixed32(&header, static_cast<uint32_t>(index_.size()));

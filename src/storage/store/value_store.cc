@@ -1,6 +1,7 @@
 #include "storage/store/value_store.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/bytes.h"
@@ -128,9 +129,20 @@ class ValueStore::Iterator final : public StoreIterator {
     }
     value_ = records_->value();
     if (!store_->IsStub(value_)) return;
+    if (reads_bodies_) ReadAheadIfDue();
     status_ = store_->Resolve(value_, reads_bodies_, &resolved_);
     value_ = resolved_;
     is_valid_ = status_.ok();
+  }
+
+  // A long walk in the order of the keys would read all files in small pieces, at random.
+  void ReadAheadIfDue() {
+    constexpr uint64_t kLongWalkBodies = 1024;
+    constexpr uint64_t kMostCachedBytes = uint64_t{4} << 30;
+    if (++bodies_ < kLongWalkBodies || store_->file_bytes_ > kMostCachedBytes) return;
+    const Result<ValueStub> stub = DecodeStub(value_);
+    if (!stub.ok() || !read_ahead_.insert(stub.value().place.file).second) return;
+    store_->ReadAhead(stub.value().place.file);
   }
 
   ValueStore* const store_;
@@ -141,12 +153,28 @@ class ValueStore::Iterator final : public StoreIterator {
   std::string_view key_;
   std::string_view value_;
   std::string resolved_;
+  uint64_t bodies_ = 0;
+  std::set<uint64_t> read_ahead_;  // files
   Status status_;
 };
 
 ValueStore::Reading ValueStore::BeginReading() {
   const std::lock_guard lock(mutex_);
-  return readers_;
+  const auto needs = readers_.insert(readers_.end(), {.retirements = retirements_});
+  return {&*needs, [this, needs](Needs*) {
+            const std::lock_guard ending(mutex_);
+            readers_.erase(needs);
+          }};
+}
+
+void ValueStore::ReadAhead(uint64_t number) {
+  const auto reader = ReaderOf(number);
+  if (!reader.ok()) return;  // the read of the body will say so
+  std::vector<char> piece(size_t{256} << 10);
+  for (uint64_t offset = 0;; offset += piece.size()) {
+    const Result<size_t> got = reader.value()->Read(offset, piece.size(), piece.data());
+    if (!got.ok() || got.value() < piece.size()) return;
+  }
 }
 
 Result<std::shared_ptr<const RandomAccessFile>> ValueStore::ReaderOf(uint64_t number) {
@@ -194,6 +222,10 @@ std::unique_ptr<StoreIterator> ValueStore::Iterate(bool reads_bodies) {
   Reading reading = BeginReading();
   std::unique_ptr<StoreIterator> records = tables_->NewIterator();
   if (!has_begun_) return records;
+  {
+    const std::lock_guard lock(mutex_);
+    reading->newest_file = files_.empty() ? 0 : files_.rbegin()->first;
+  }
   return std::make_unique<Iterator>(this, std::move(reading), std::move(records), reads_bodies);
 }
 
@@ -233,7 +265,12 @@ bool ValueStore::HasBodies(const StoreBatch& batch, std::span<const StoreChange>
   for (const StoreChange& change : sorted) {
     count(change.key, change.is_deletion ? nullptr : &change.value);
   }
-  if (bytes == 0 || has_begun_) return bytes > 0;
+  if (bytes == 0) return false;
+  // On a full disk value files wait, while LevelDB's log may go on (storage/fs/disk_room.h).
+  constexpr uint64_t kLeastRoomBytes = uint64_t{32} << 20;
+  const Result<uint64_t> room = setting_.fs->FreeBytes(setting_.path);
+  if (room.ok() && room.value() < bytes + kLeastRoomBytes) return false;
+  if (has_begun_) return true;
   bytes_before_begin_ += bytes;
   return bytes_before_begin_ >= options().bytes_before_begin;
 }

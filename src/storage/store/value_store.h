@@ -16,8 +16,7 @@
 
 #include <atomic>
 #include <cstdint>
-#include <deque>
-#include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -70,16 +69,17 @@ class ValueStore final : public Store {
 
  private:
   class Iterator;
+  // The files that a reader may need.
+  struct Needs {
+    uint64_t retirements = 0;  // there had been so many when it began
+    uint64_t newest_file = UINT64_MAX;
+  };
   // Keeps the files that the tables name from now on.
-  using Reading = std::shared_ptr<const void>;
+  using Reading = std::shared_ptr<Needs>;
   struct File {
     uint64_t bytes = 0;
     std::shared_ptr<const RandomAccessFile> reader = nullptr;  // null until it is needed
     bool is_retired = false;
-  };
-  struct Retired {
-    uint64_t number;
-    std::weak_ptr<const void> readers;  // those that began since the file before it was retired
   };
   // The file that segments go to.
   struct Growing {
@@ -110,6 +110,8 @@ class ValueStore final : public Store {
   Reading BeginReading();
   Result<std::shared_ptr<const RandomAccessFile>> ReaderOf(uint64_t number);
   std::unique_ptr<StoreIterator> Iterate(bool reads_bodies);
+  // Reads the file in order, so that the system's cache has it.
+  void ReadAhead(uint64_t number);
   // Sets `value` to what the stub stands for. REQUIRES: a Reading from before the stub was read.
   Status Resolve(std::string_view stub_bytes, bool reads_body, std::string* value);
 
@@ -147,11 +149,12 @@ class ValueStore final : public Store {
   std::atomic<uint64_t> file_bytes_{0};  // of all that aren't retired
   std::atomic<bool> is_dead_{false};
 
-  mutable std::mutex mutex_;  // guards the next four
+  mutable std::mutex mutex_;  // guards the next five
   Status failure_;
   std::map<uint64_t, File> files_;
-  Reading readers_ = std::make_shared<char>();
-  std::deque<Retired> retired_;
+  std::list<Needs> readers_;
+  uint64_t retirements_ = 0;
+  std::map<uint64_t, uint64_t> retired_;  // by file: the retirements before its own
 
   std::mutex writer_mutex_;  // guards the rest
   std::optional<Growing> growing_;

@@ -27,8 +27,10 @@ Result<Store::Tidied> ValueStore::Tidy(const TidyStep& step) {
       ASSIGN_OR_RETURN(const Tidied tables, tables_->Tidy(step));
       return RemoveRetired() ? tables : Tidied::kButForReaders;
     }
-    ASSIGN_OR_RETURN(const uint64_t cleaned, CleanIfDue(*next, step.room_bytes));
-    bytes += cleaned;
+    const Result<uint64_t> cleaned = CleanIfDue(*next, step.room_bytes);
+    // Damage has been reported. The file stays, and the store goes on as after any such read.
+    RETURN_IF_ERROR(cleaned.status().code() == Code::kCorruption ? status() : cleaned.status());
+    if (cleaned.ok()) bytes += cleaned.value();
     RemoveRetired();
   }
   return Tidied::kInPart;
@@ -68,9 +70,7 @@ Result<uint64_t> ValueStore::CleanIfDue(uint64_t number, uint64_t room_bytes) {
   }
   const uint64_t live_bytes = record.bytes * live / record.samples.size();
   if (2 * live > record.samples.size() || 2 * live_bytes > room_bytes) return uint64_t{0};
-  const Status cleaned = Clean(number, record.bytes);
-  // Damage is reported. The file stays, and the store goes on as after any such read.
-  RETURN_IF_ERROR(cleaned.code() == Code::kCorruption ? status() : cleaned);
+  RETURN_IF_ERROR(Clean(number, record.bytes));
   return record.bytes;
 }
 
@@ -102,7 +102,7 @@ Status ValueStore::Clean(uint64_t number, uint64_t bytes) {
   file_bytes_ -= bytes;
   const std::lock_guard lock(mutex_);
   files_.at(number).is_retired = true;
-  retired_.push_back({number, std::exchange(readers_, std::make_shared<char>())});
+  retired_[number] = retirements_++;
   return Status::Ok();
 }
 
@@ -116,11 +116,17 @@ Status ValueStore::Move(const std::vector<Moved>& bodies, StoreBatch* batch) {
 }
 
 bool ValueStore::RemoveRetired() {
+  const auto is_needless = [this](const auto& retired) {
+    return std::ranges::none_of(readers_, [&](const Needs& needs) {
+      return retired.first <= needs.newest_file && retired.second >= needs.retirements;
+    });
+  };
   while (true) {
     std::unique_lock lock(mutex_);
-    if (retired_.empty() || !retired_.front().readers.expired()) return retired_.empty();
-    const auto file = files_.extract(retired_.front().number);
-    retired_.pop_front();
+    const auto needless = std::ranges::find_if(retired_, is_needless);
+    if (needless == retired_.end()) return retired_.empty();
+    const auto file = files_.extract(needless->first);
+    retired_.erase(needless);
     lock.unlock();
     (void)setting_.fs->Remove(PathOf(file.key()));  // or at the next opening
   }

@@ -121,7 +121,7 @@ TEST_CASE("the middle of a list leaves memory and comes back, whatever changes")
       REQUIRE(queue.Load(ends).ok());
       queue.CheckEnd(queue.model.begin(), false, ends);
       queue.CheckEnd(queue.model.rbegin(), true, ends);
-      if (ends == kAllItems) REQUIRE(queue.keyspace->MiddleBytes() == 0);
+      if (ends == kAllItems) REQUIRE(queue.keyspace->ColdBytes() == 0);
     }
   }
   CHECK(with_middle > 3000);

@@ -277,6 +277,39 @@ TEST_CASE("a value file that is half dead is rewritten, and goes when its reader
   CHECK(ReadAllValues(store->NewIterator().get()).value() == model);
 }
 
+TEST_CASE("a long reader keeps no value file that was begun after it") {
+  ValueRig rig;
+  const auto store = rig.Open().value();
+  ValueModel model;
+  PutValues(store.get(), 0, 50, &model);
+  const ValueModel before = model;
+  const uint64_t bytes = rig.fs.UsedBytes();
+  const auto reader = store->NewIterator();
+  for (int round = 0; round < 20; ++round) {
+    PutValues(store.get(), 0, 50, &model);
+    REQUIRE(store->Tidy({.bytes = UINT32_MAX}).ok());
+  }
+  CHECK(rig.fs.UsedBytes() < 4 * bytes);
+  CHECK(ReadAllValues(reader.get()).value() == before);
+}
+
+TEST_CASE("a bad table that a look at samples finds fails alone") {
+  SimFileSystem fs;
+  const auto factory = NewLevelStoreFactory(&fs, SmallValueFiles());
+  factory->AllowValueFiles();
+  const auto store = factory->Open("/s").value();
+  ValueModel model;
+  PutValues(store.get(), 0, 5, &model);
+  store->WriteBufferOut();
+  for (const std::string& path : fs.AllFiles()) {
+    if (path.ends_with(".ldb")) fs.FlipBit(path, 20, 2);
+  }
+  std::string value;
+  CHECK(store->Get("0", &value).code() == Code::kCorruption);
+  CHECK(store->Tidy({.bytes = UINT32_MAX}).ok());
+  CHECK(store->Sync().ok());
+}
+
 TEST_CASE("a walk backwards, and one over heads, see no record of a value file") {
   ValueRig rig;
   const auto store = rig.Open().value();
