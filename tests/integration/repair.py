@@ -118,6 +118,24 @@ def two_nodes_with_different_damaged_partitions_start():
 
 
 @test
+def a_damaged_value_file_is_repaired_from_another_copy():
+    nodes = _, damaged, _ = cluster(partitions=1)
+    whole(nodes)
+    values = {f"large{i}": random.randbytes(100_000) for i in range(100)}
+    with nodes[0].client() as c:
+        equal(set(c.pipeline([("SET", *pair) for pair in values.items()])), {"OK"})
+    whole(nodes)
+    rot(store(damaged), "*.values")
+    equal(ask(damaged, "CONFIG", "SET", "scrub-interval", 1), "OK")
+    logs(damaged, ".values: it is damaged")
+    logs(damaged, "its state is the snapshot")
+    whole(nodes)
+    equal(figure(damaged, "store_damages"), 1)
+    with damaged.client() as c:
+        assert c.pipeline([("GET", key) for key in values]) == list(values.values()), "other values"
+
+
+@test
 def a_damaged_node_with_the_longest_log_passes_it_on():
     nodes = damaged, behind, gone = with_tables(flush_interval_ms=3_600_000)
     lead_all(gone, 1)

@@ -8,8 +8,6 @@ import random
 from pathlib import Path
 
 from harness import Client, Server, equal, main, temp_dir, test, wait_for
-from nodes import cluster
-from repair import ask, figure, logs, rot, store, whole
 from small_disk import MIB, SHIM
 
 
@@ -119,30 +117,12 @@ def deleted_elements_go_without_waiting_for_ticks():
         wait_for("the store shrinks", lambda: sum(sizes(server)) < full / 4, timeout=40)
 
 
-@test
-def a_damaged_value_file_is_repaired_from_another_copy():
-    nodes = cluster(partitions=1)
-    whole(nodes)
-    with nodes[0].client() as c:
-        values = put(c, 100, 100_000)
-    whole(nodes)
-    damaged = nodes[1]
-    rot(store(damaged), "*.values")
-    equal(ask(damaged, "CONFIG", "SET", "scrub-interval", 1), "OK")
-    logs(damaged, ".values: it is damaged")
-    logs(damaged, "its state is the snapshot")
-    whole(nodes)
-    equal(figure(damaged, "store_damages"), 1)
-    with damaged.client() as c:
-        has(c, values)
-
-
 def with_stalling_store(**options) -> tuple[Server, Path]:
     """Its store gets nothing to the disk while the file exists. Its log does."""
     server = Server(partitions=1, **options)
     equal(server.terminate(), 0)
     stall = temp_dir() / "stall"
-    server.launch({"LD_PRELOAD": str(SHIM), "SHIM_DIR": str(store(server)), "SHIM_STALL": str(stall)})
+    server.launch({"LD_PRELOAD": str(SHIM), "SHIM_DIR": str(server.directory / "partitions"), "SHIM_STALL": str(stall)})
     server.wait_ready()
     return server, stall
 
@@ -155,16 +135,14 @@ def a_store_that_is_behind_holds_up_only_writers():
     c("SESSION", "OPEN", "session", 600_000)
     stall.touch()
     try:
-        count = 0
-        while count == 0 or not writer.is_silent(2):
-            if count > 0:
-                equal(writer.read(), "OK")
-            count += 1
-            assert count < 100, "the queue has no bound"
-            writer.send("SET", f"k{count}", bytes(100_000))
-        equal((c("PING"), c("GET", "k1"), c("EXISTS", f"k{count}")), ("PONG", bytes(100_000), 0))
+        # Together they are above the queue's limit.
+        for key in ("k1", "k2"):
+            equal(writer("SET", key, bytes(3 * MIB)), "OK")
+        writer.send("SET", "last", "v")
+        assert writer.is_silent(0.3)
+        equal((c("PING"), c("STRLEN", "k1"), c("EXISTS", "last")), ("PONG", 3 * MIB, 0))
         assert c.info("clients")
-        equal(c("EXTEND", "lock", 600_000, "OWNER", "me"), 1)
+        equal(c("EXTEND", "lock", 600_000, "OWNER", "me")[0], 1)
         assert c("SESSION", "KEEP", "session")
         with server.client(db=1) as cache:
             equal(cache("SET", "k", "v"), "OK")

@@ -62,6 +62,7 @@ struct file {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct file* files;
 static char directory[PATH_MAX];
+static const char* stall_file;
 static const char* lose_file;
 static const char* disk_file;
 static long long used;  // bytes of the disk, or more
@@ -91,7 +92,8 @@ static void note(const char* text) {
 
 static int is_watched(int fd) {
   if (directory[0] == 0) return 0;
-  if (lose_file == NULL && disk_file == NULL && fail_sync_at == 0 && fail_write_at == 0) return 0;
+  const int may_fail = fail_sync_at != 0 || fail_write_at != 0;
+  if (lose_file == NULL && disk_file == NULL && stall_file == NULL && !may_fail) return 0;
   char link[64], path[PATH_MAX];
   snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
   const ssize_t length = readlink(link, path, sizeof path - 1);
@@ -221,6 +223,7 @@ __attribute__((constructor)) static void start(void) {
   if (fail != NULL && strncmp(fail, "rename:", 7) == 0) fail_rename_at = strtol(fail + 7, NULL, 10);
   lose_file = getenv("SHIM_LOSE");
   disk_file = getenv("SHIM_DISK");
+  stall_file = getenv("SHIM_STALL");
   if (disk_file != NULL) count_used();
   pthread_t thread;
   if (lose_file != NULL && directory[0] != 0) pthread_create(&thread, NULL, watch, NULL);
@@ -234,9 +237,8 @@ static int fails(long* count, long at, const char* what) {
 }
 
 static int sync_file(int fd, int (*real)(int)) {
-  const char* stall = getenv("SHIM_STALL");
-  const int stalls = stall != NULL && (directory[0] == 0 || is_watched(fd));
-  while (stalls && access(stall, F_OK) == 0) usleep(1000);
+  const int stalls = stall_file != NULL && (directory[0] == 0 || is_watched(fd));
+  while (stalls && access(stall_file, F_OK) == 0) usleep(1000);
   if (!is_watched(fd)) return real(fd);
   pthread_mutex_lock(&lock);
   int result = -1;
