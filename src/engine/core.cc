@@ -412,7 +412,7 @@ bool Core::MayAnswerReadsEarly() const {
   return !engine_->in_cluster() && config_.notify_key_events == 0;
 }
 
-bool Core::HoldBack(Client* client, Args args, bool has_held) {
+bool Core::ParkIfAffected(Client* client, Args args, bool has_held) {
   if (IsCongested(has_held)) {
     waiting_for_calm_.push_back(client->id);
     return true;

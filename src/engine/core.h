@@ -159,7 +159,7 @@ class Core final : private CoreLoop,
   // Whether the client's next request has to wait, since the core is Overloaded. Then the client is
   // resumed later. `has_held`: as there.
   bool HoldsBack(Client* client, Args args, bool has_held) {
-    return Overloaded(has_held) && HoldBack(client, args, has_held);
+    return Overloaded(has_held) && ParkIfAffected(client, args, has_held);
   }
   // Resumes the client when the router has room for its next request, whose lane is full.
   void WaitForRoom(Client* client);
@@ -300,7 +300,8 @@ class Core final : private CoreLoop,
   void PublishWaitingMessages();
   void FlushClients();
   void Tick();
-  bool HoldBack(Client* client, Args args, bool has_held);
+  // HoldsBack, while it is Overloaded.
+  bool ParkIfAffected(Client* client, Args args, bool has_held);
   void ResumeWaiting();
   void ResumeAll(std::vector<uint64_t>* ids);
   void CheckDrained();

@@ -60,8 +60,9 @@ void CoreState::EndTurnUnderCoreLock() {
 void Core::EndTurnsOfOthers() {
   if (core_lock_.has_value()) core_lock_->EndTurns();
   for (const uint32_t core : auto(to_wake_)) {
-    if (TryLockCore(core) == nullptr) continue;
-    core_lock_->EndTurns();
+    CoreState* const there = TryLockCore(core);
+    if (there == nullptr) continue;
+    there->EndTurnUnderCoreLock();
     std::erase(to_wake_, core);  // the end of the lock enters it again if work is left
   }
   ReleaseCoreLock();

@@ -8,7 +8,8 @@
 //
 //     at_work()      the core whose thread is running: the owner, or the holder of the core lock
 //     AtOwner(task)  runs the task on the owner: at once, or by message if another has the lock
-//     own()          the owner, for code that only its thread runs: commits, elections, ticks
+//     own()          the owner, for code that only its thread runs: elections, ticks, and those
+//                    commits for which Partition::CommitNeedsOwner
 //
 // Only the thread that holds the core's turn lock may call, unless a function says otherwise.
 #pragma once

@@ -41,6 +41,7 @@ Engine::~Engine() {
   for (std::thread& thread : threads_) thread.join();
   AbandonRuns();
   if (log_ != nullptr) log_->Stop();
+  client_moves_.DropGathers();  // they may hold stores
   repartitions_.reset();
   cores_.clear();
   factories_.clear();

@@ -1,11 +1,11 @@
 // Listening on a TCP port with several cores.
 //
 // A port is bound early (so that a port that is taken is found before data is loaded), listened on
-// late (so that no client can connect before there is something to serve), and accepted from by one
-// Listener a core:
+// late (so that no client can connect before there is something to serve), and accepted from by a
+// Listener on each core that takes its connections:
 //
-//     main thread:  PortBinding::Bind -> load -> Listen -> one Take() a core
-//     each core:    Listener(loop, socket, callback)
+//     main thread:  PortBinding::Bind -> load -> Listen -> one Take() a listener
+//     such a core:  Listener(loop, socket, callback)
 #pragma once
 
 #include <absl/functional/any_invocable.h>

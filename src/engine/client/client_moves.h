@@ -27,6 +27,8 @@ class ClientMoves {
   // EndGather has to follow.
   void BeginGather(Core* home, net::Task begin);
   void EndGather();
+  // Those that wait never begin. REQUIRES: no core runs any more.
+  void DropGathers() { waiting_.clear(); }
 
   // Calls `leave`, which takes a client from the caller's core, and has core `to` run the task that
   // it returns. False, with nothing done, during a Gather.

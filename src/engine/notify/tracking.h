@@ -130,6 +130,7 @@ class Tracking final : public CommitListener {
   // Of this core's partitions.
   void OnCommitted(const Committed& entry) override;
   bool HearsFirst() const override { return true; }
+  // A client that begins to track right afterwards is of another core, and is told by the outbox.
   bool NeedsOwner() const override { return !IsIdle(); }
   void OnReplaced(const data::Keyspace&) override { EverythingChanged(); }
   // Of one that this node has no copy of.

@@ -287,12 +287,12 @@ Status ValueStore::AddGuard(StoreBatch* batch) {
 Result<ValueSegment> ValueStore::BeginSegment(StoreBatch* batch) {
   RETURN_IF_ERROR(AddGuard(batch));
   if (!has_begun_.exchange(true)) batch->Put(kValueRecords, mark_);
-  if (!growing_.has_value()) {
+  if (growing_ == nullptr) {
     const uint64_t number = ++last_number_;
     auto file = setting_.fs->OpenForWriting(PathOf(number), FileSystem::OpenMode::kTruncate);
     RETURN_IF_ERROR(Judge(file.status()));
     RETURN_IF_ERROR(Judge(setting_.fs->SyncDirectory(setting_.path)));
-    growing_.emplace(number, std::move(file).value());
+    growing_ = std::make_unique<Growing>(number, std::move(file).value());
   }
   return ValueSegment(growing_->number, growing_->record.bytes, setting_.options->compress);
 }

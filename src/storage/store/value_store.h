@@ -156,8 +156,8 @@ class ValueStore final : public Store {
   uint64_t retirements_ = 0;
   std::map<uint64_t, uint64_t> retired_;  // by file: the retirements before its own
 
-  std::mutex writer_mutex_;  // guards the rest
-  std::optional<Growing> growing_;
+  std::mutex writer_mutex_;           // guards the rest
+  std::unique_ptr<Growing> growing_;  // null: the next segment begins a file
   uint64_t last_number_ = 0;
   uint64_t bytes_before_begin_ = 0;  // of bodies that stayed in the tables
   uint64_t surveyed_ = 0;            // the number of the last file that Tidy's pass has looked at

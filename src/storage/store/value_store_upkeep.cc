@@ -75,7 +75,7 @@ Result<uint64_t> ValueStore::CleanIfDue(uint64_t number, uint64_t room_bytes) {
 }
 
 Status ValueStore::Clean(uint64_t number, uint64_t bytes) {
-  if (growing_.has_value() && growing_->number == number) growing_.reset();
+  if (growing_ != nullptr && growing_->number == number) growing_.reset();
   const auto reader = ReaderOf(number);
   if (!reader.ok()) return Report(number, reader.status());
   std::vector<Moved> live;

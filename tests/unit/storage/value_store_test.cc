@@ -189,6 +189,7 @@ Status WriteAtRandom(Store* store, Rng* rng, ValueModel* model, bool sync) {
   }
   if (!is_table) return store->Write(batch, sync);
   std::vector<StoreChange> changes;
+  changes.reserve(sorted.size());
   for (const auto& [key, value] : sorted) changes.push_back({key, value});
   return store->WriteTable(&batch, changes);
 }
