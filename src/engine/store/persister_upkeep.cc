@@ -111,7 +111,8 @@ bool Persister::TidyIsDue(const Slot& slot) const {
   // A pass takes at most about a fiftieth of the time.
   constexpr uint64_t kBytesEachMs = uint64_t{2} << 20;
   if (slot.is_tidying) return true;
-  if (!slot.is_untidy) return false;
+  // The empty store of a child has to be free for BeginInheriting at any moment.
+  if (!slot.is_untidy || slot.stored_index == 0) return false;
   if (slot.bytes_since_tidy >= std::max(kLeastGrowth, slot.store_bytes / 2)) return true;
   const int64_t now_ms = core_->clock().MonotonicMs();
   const bool is_quiet = slot.oldest_ms == 0 && now_ms - slot.written_ms >= kQuietMs;
