@@ -311,8 +311,7 @@ def caches_hear_of_partitions_that_their_node_lacks():
     with outside.client(resp=3) as c, outside.client(resp=3) as quiet, outside.client() as near:
         c("CLIENT", "TRACKING", "ON")
         quiet("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", A, "NOLOOP")
-        for each in (c, quiet):
-            wait_for("the last move has emptied the caches", lambda each=each: hears_no_more(each))
+        wait_for("the last move has emptied the caches", lambda: hears_no_more(c) and hears_no_more(quiet))
         for i in range(5):
             c("GET", A)
             assert c.is_silent(0.1)
