@@ -7,7 +7,6 @@ import random
 from collections.abc import Iterator
 
 from bystanders import CALM, has_one_order
-from distributed_loads import wait_blocked
 from harness import PATIENCE, Client, Server, equal, main, scaled, test, wait_for, working
 from nodes import cluster, lead_all
 from relay import follower_and_leader
@@ -28,12 +27,16 @@ def send(c: Client, *requests: tuple) -> None:
     c.send_raw(b"".join(encode(*request) for request in requests))
 
 
-def follower(**options) -> Server:
+def leader_and_follower(**options) -> list[Server]:
     nodes = cluster(partitions=4, cores=2, rebalance="no", **CALM, **options)
     for each in nodes:
         has_one_order(each)
     lead_all(nodes[0], 4)
-    return nodes[1]
+    return nodes[:2]
+
+
+def follower(**options) -> Server:
+    return leader_and_follower(**options)[1]
 
 
 def both_kinds(**options) -> Iterator[Server]:
@@ -111,12 +114,13 @@ def each_write_has_its_own_revision():
 
 @test
 def a_waiting_client_is_served_between_two_requests():
-    for server in both_kinds():
-        with server.client() as c, server.client() as worker:
+    for leader, server in ([Server(partitions=4, cores=4)] * 2, leader_and_follower()):
+        with server.client() as c, server.client() as worker, leader.client() as admin:
             worker.send("BLPOP", A, 0)
-            wait_blocked([server], 1)
+            wait_for("it waits at the partition", lambda admin=admin: admin.info("clients")["total_blocking_keys"] == "1")
             equal(c.pipeline([("INCR", B), ("RPUSH", A, "job"), ("LLEN", A), ("INCR", B)]), [1, 1, 0, 2])
             equal(worker.read(), [A.encode(), b"job"])
+        assert counted(server) > 0, "nothing was bundled"
 
 
 @test
