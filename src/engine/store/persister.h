@@ -178,8 +178,8 @@ class Persister {
     uint64_t BufferedBytes() const;
     int64_t oldest_ms = 0;  // monotonic; when the oldest pending entry came; 0: there is none
     bool writing = false;
-    bool missed_write =
-        false;  // one was asked for while `writing`, since the last write or fold began
+    // One was asked for while `writing`, since the last write or fold began.
+    bool missed_write = false;
     uint64_t changed_bytes = 0;  // ColdValues::changed_bytes of the job that is being written
     // Dead records are to be looked for once the store has reached this index.
     std::optional<uint64_t> collect_at;

@@ -1,14 +1,18 @@
 // The bytes of value files, and of what a store's tables say about them (value_store.h).
 //
-//   <store>/<number>.values   segments, one for each write; it only grows, and never after a
-//   restart segment   u64 size of the bodies | u32 size of the index | u32 checksum | bodies |
-//   index index     for each body: key (with its length), size (varint), checksum (varint)
+// A file, <store>/<number>.values, has a segment for each write. It only grows, and never after a
+// restart.
 //
-//   stub         in the place of a record's value: mark | ValuePlace | head
-//   mark         format(6), and eight random bytes of this store. No client ever sees them, so no
-//                other value begins so
-//   "\0values"   the record of the mark; followed by a number(u64 BE), that of a file:
-//   ValueFileRecord
+//     segment   u64 size of the bodies | u32 size of the index | u32 checksum | bodies | index
+//     index     for each body: key (with its length), size (varint), checksum (varint)
+//
+// In the tables:
+//
+//     stub      in the place of a record's value: mark | ValuePlace | head
+//     mark      format(6), and eight random bytes of this store. No client ever sees them, so no
+//               other value begins so
+//
+// The record "\0values" has the mark. That key with a file's number (u64 BE) has a ValueFileRecord.
 //
 // A record's value is its head followed by its body. Structs are encoded by base/fields.h.
 // Checksums are the low half of XXH3; that of a segment is of its index, seeded with the size of

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/fields.h"
 #include "storage/store/value_store.h"
 
@@ -18,6 +19,7 @@ constexpr size_t kMovedBytes = size_t{2} << 20;
 // ---- Cleaning
 
 Result<Store::Tidied> ValueStore::Tidy(const TidyStep& step) {
+  CHECK(step.bytes > 0);
   const std::lock_guard lock(writer_mutex_);
   RETURN_IF_ERROR(status());
   for (uint64_t bytes = 0; bytes < step.bytes; bytes += kSurveyBytes) {
@@ -99,6 +101,7 @@ Status ValueStore::Clean(uint64_t number, uint64_t bytes) {
   batch.Delete(ValueFileKey(number));
   // The sync also covers the writes that have replaced the dead ones.
   RETURN_IF_ERROR(tables_->Write(batch, /*sync=*/true));
+  CHECK(file_bytes_ >= bytes);
   file_bytes_ -= bytes;
   const std::lock_guard lock(mutex_);
   files_.at(number).is_retired = true;
@@ -126,6 +129,7 @@ bool ValueStore::RemoveRetired() {
     const auto needless = std::ranges::find_if(retired_, is_needless);
     if (needless == retired_.end()) return retired_.empty();
     const auto file = files_.extract(needless->first);
+    CHECK(!file.empty() && file.mapped().is_retired);
     retired_.erase(needless);
     lock.unlock();
     (void)setting_.fs->Remove(PathOf(file.key()));  // or at the next opening
