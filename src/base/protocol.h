@@ -34,7 +34,8 @@ inline constexpr uint16_t kProtocolWithWholeCopies = 8;
 inline constexpr uint16_t kProtocolWithOneOrder = 8;
 // Nodes answer for the read rounds of several partitions at once (partition/reply/shared_rounds.h).
 inline constexpr uint16_t kProtocolWithSharedRounds = 8;
-// Stores have value files (storage/store/value_store.h), so a node can't go back to 0.5.0.
-inline constexpr uint16_t kProtocolWithValueFiles = 8;
+// Stores have value files (storage/store/value_store.h), inline elements and runs
+// (data/store/record.h), and logs have trims. So a node can't go back to 0.5.0.
+inline constexpr uint16_t kProtocolWithFormat6 = 8;
 
 }  // namespace holdfast

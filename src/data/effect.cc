@@ -160,6 +160,7 @@ Status ReadEffect(ByteReader* in, Effect* effect) {
       }
       RETURN_IF_ERROR(CheckHead(effect->meta.type, effect->value));
       return ForEachChange(effect->changes, [effect](const ElementChange& change) {
+        if (change.trimmed > 0) return CheckTrim(effect->meta.type, change.element, change.value);
         // Needs no check: if the element isn't there, the head won't match afterwards.
         if (change.is_delete) return Status::Ok();
         if (change.expire_at_ms.has_value()) {

@@ -450,7 +450,8 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
   Collection* collection = object->collection();
   ListObject* const list = ListOf(*object);
   const size_t list_bytes = list == nullptr || is_made ? 0 : list->MemoryBytes();
-  if (list != nullptr) list->set_revision(effect.meta.revision);
+  ListRuns* const earlier_runs = list == nullptr || is_made ? nullptr : list->runs();
+  if (earlier_runs != nullptr) earlier_runs->set_revision(effect.meta.revision);
   const auto apply = [&, options = collection_options()](const ElementChange& change) {
     if (see_change.has_value()) (*see_change)(change);
     ApplyChange(collection, change, options);
@@ -458,6 +459,9 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
   };
   if (!is_made) CHECK(ForEachChange(effect.changes, apply).ok());
   collection->SetHead(effect.value);
+  if (list != nullptr && list->runs() != earlier_runs) {
+    list->runs()->SetRevisionOfAll(effect.meta.revision);
+  }
   if (list != nullptr && list->MemoryBytes() / kLargeListBytes > list_bytes / kLargeListBytes)
     NoteIfLargeList(*database, *object);
   Enter(database, *object);

@@ -196,7 +196,7 @@ class Keyspace {
   void NoteIfLargeList(const Database& database, const Object& object);
   // The object of a meta record's key; nullptr without one.
   Object* FindRecord(std::string_view record_key, Database** database) const;
-  // Runs ListObject::DropMiddle or FillMiddle, and keeps the account.
+  // Runs ListRuns::DropMiddle or FillMiddle, and keeps the account.
   void ChangeMiddle(Database* database, Object* object, absl::FunctionRef<void()> change);
   // The memory that all middles and cold values would take, roughly: the values count as the mean
   // of those that have left memory, or weren't loaded.
@@ -347,6 +347,7 @@ class Keyspace {
   };
   // Of a generation that is being loaded; null when it isn't, which is then noted.
   Loading* FindLoading(uint16_t slot, uint32_t physical, uint64_t generation);
+  Status LoadInto(Loading* loading, std::string_view element, std::string_view value);
   Status LoadPiece(Loading* loading, std::string_view name, std::string_view bytes);
   std::map<std::tuple<uint16_t, uint32_t, uint64_t>, Loading> loading_;
 };

@@ -49,9 +49,11 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
                       MayBeLeftCold(*database, effect.meta.type, effect.key);
     Object* object = cold ? InsertCold(database, effect) : Apply(effect, nullptr);
     if (cold) ++cooled_values_;
-    loading_[{effect.slot, effect.database, effect.meta.created}] = {database, object,
-                                                                     std::string(effect.value)};
-    return Status::Ok();
+    Loading& loading = loading_[{effect.slot, effect.database, effect.meta.created}];
+    loading = {database, object, std::string(effect.value)};
+    return ForEachChange(InlineElementsOf(record_value), [&](const ElementChange& element) {
+      return LoadInto(&loading, element.element, element.value);
+    });
   }
   RETURN_IF_ERROR(CheckEffect(effect, nullptr));
   if (pieces.has_value()) {
@@ -122,14 +124,17 @@ Status Keyspace::LoadElement(std::string_view record_key, std::string_view recor
     return Status::Corruption("store holds an element with a damaged key");
   }
   Loading* const loading = FindLoading(slot, physical, generation);
-  if (loading == nullptr) return Status::Ok();
+  return loading == nullptr ? Status::Ok() : LoadInto(loading, element, record_value);
+}
+
+Status Keyspace::LoadInto(Loading* loading, std::string_view element, std::string_view value) {
   Object* object = loading->object;
-  if (object->cold()) cooled_bytes_ += element.size() + record_value.size();
-  if (!HasElements(object->type())) return LoadPiece(loading, element, record_value);
-  RETURN_IF_ERROR(CheckElement(object->type(), element, record_value));
+  if (object->cold()) cooled_bytes_ += element.size() + value.size();
+  if (!HasElements(object->type())) return LoadPiece(loading, element, value);
+  RETURN_IF_ERROR(CheckElement(object->type(), element, value));
   if (object->cold()) return Status::Ok();
   Database* database = loading->database;
-  const bool is_full = IsFull(record_value.size());
+  const bool is_full = IsFull(value.size());
   ListObject* const list = ListOf(*object);
   if (is_full && list == nullptr && MayBeLeftCold(*database, object->type(), object->key())) {
     loading->object = Drop(database, object);
@@ -137,9 +142,11 @@ Status Keyspace::LoadElement(std::string_view record_key, std::string_view recor
   }
   Leave(database, *object);
   if (list != nullptr && (is_full || list->middle() != nullptr)) {
-    list->PutCold(element, record_value.size());
+    int64_t position;
+    CHECK(ListObject::DecodePosition(element, &position));
+    list->MakeRuns().PutCold(position, value.size());
   } else {
-    object->collection()->Put(element, record_value, collection_options());
+    object->collection()->Put(element, value, collection_options());
   }
   Enter(database, *object);
   return Status::Ok();

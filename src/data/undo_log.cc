@@ -49,10 +49,31 @@ std::optional<std::string_view> PresentValue(ObjectType type, const Collection& 
   }
 }
 
+// Appends puts of the elements that a trim is about to delete.
+void AppendTrimmed(ObjectType type, const Collection& collection, const ElementChange& trim,
+                   std::string* out) {
+  uint64_t left = trim.trimmed;
+  if (type == ObjectType::kList) {
+    const auto& list = static_cast<const ListObject&>(collection);
+    return list.Walk(trim.is_back ? list.size() - 1 : 0, trim.is_back, [&](const auto& item) {
+      AppendChange(out,
+                   {.element = ListObject::EncodePosition(item.position), .value = item.value});
+      return --left > 0;
+    });
+  }
+  const auto& stream = static_cast<const StreamObject&>(collection);
+  stream.entries().Walk({}, StreamId::Max(), /*backwards=*/false, [&](const StreamEntry& entry) {
+    const std::string element = EncodeStreamElement({StreamKind::kEntry, entry.id});
+    AppendChange(out, {.element = element, .value = stream.Value(element).value()});
+    return --left > 0;
+  });
+}
+
 // Appends what takes back a change that the collection is about to get. For a journal that is a put
 // of the edit's inverse.
 void AppendInverse(ObjectType type, const Collection& collection, const ElementChange& change,
                    std::string* out) {
+  if (change.trimmed > 0) return AppendTrimmed(type, collection, change, out);
   ElementChange inverse{.element = change.element, .value = {}};
   std::string buffer;
   if (IsJournal(type)) {

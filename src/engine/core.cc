@@ -283,7 +283,7 @@ void Core::Tick() {
   changed_keys().Tick(now_ms);
   change_polls_.Tick(now_ms);
   TakeBudget();  // partitions come and go
-  if (AllRead(kProtocolWithValueFiles)) engine_->store_factory(number_).AllowValueFiles();
+  if (AllRead(kProtocolWithFormat6)) engine_->store_factory(number_).AllowValueFiles();
   if (evictor().Tick()) next = std::min(next, now_ms + 1);
   // On a full disk the log gives room back as soon as the stores have what is in it.
   persister_->Pump(/*force=*/DiskIsFull());

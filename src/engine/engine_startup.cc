@@ -98,7 +98,6 @@ Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   storage::LevelStoreOptions store_options;
   store_options.unfiltered_prefix = data::kElementRecords;
   store_options.value_files.head_bytes = data::HeadBytesOfRecord;
-  store_options.value_files.guard_key = data::kIdentityRecord;
   store_options.on_damage = [this](const std::string& store, const Status& damage) {
     // A snapshot that is damaged on arrival is sent again.
     if (!store.ends_with(storage::IncomingPath(""))) damage_.Note(store, damage.message());

@@ -140,6 +140,7 @@ Status DataImport::HandOver(Part* part, bool last) {
         job.applied_index = position.index;
         job.applied_term = position.term;
         job.piece_bytes = data::kPieceBytes;
+        job.may_use_format_6 = true;
         job.payloads.push_back(std::make_shared<const std::string>(std::move(chunk->effects)));
         if (status.ok()) status = data::PersistEntries(store, job, /*sync=*/last, nullptr);
         written.set_value(std::move(status));

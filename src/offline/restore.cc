@@ -124,13 +124,8 @@ class Mover {
         return NoteLastChange(key, value);
       case 'o':
         return TakeReceipts(key, value);
-      case 'e':
-      case 'g':
-      case 'l':
-      case 'm':
-      case 'x':
-        break;
       default:
+        if (data::kKindsOfDatabases.contains(key[0])) break;
         return Status::Unsupported("the backup has records that only a newer Holdfast can read");
     }
     if (key.size() < data::kMetaKeyPrefix) return Status::Corruption("a record's key is damaged");
@@ -207,8 +202,7 @@ class Mover {
       if (pieces.has_value()) {
         data::AppendMetaInPieces(&changed, meta, *pieces);
       } else {
-        data::AppendMeta(&changed, meta);
-        changed.append(value);
+        data::AppendStoredMeta(&changed, meta, value, data::InlineElementsOf(record));
       }
     }
     ++restored_->keys;

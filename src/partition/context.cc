@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "config/redact.h"
 #include "data/objects/lock_holders.h"
 #include "partition/latency_timer.h"
@@ -441,6 +442,8 @@ uint64_t ExecContext::Change(Key* key, data::ObjectType type, const data::Elemen
   if (is_missing && !key->replaced) Notify(*key, kNewKeyEvents, "new");
   return effect.meta.revision;
 }
+
+bool ExecContext::MayTrim() const { return partition_->host()->AllRead(kProtocolWithFormat6); }
 
 bool ExecContext::MayCopy(const Key& source, const Key& target, bool moves) const {
   if (OwnerOf(source) != OwnerOf(target) || partition_->workspace_ != nullptr) return false;

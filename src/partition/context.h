@@ -238,6 +238,8 @@ class ExecContext {
   // partition. Else false only in transactions and scripts, for small collections, or with a
   // database in memory: other requests have waited for room (Partition::Admit).
   bool MayCopy(const Key& source, const Key& target, bool moves) const;
+  // Whether changes may have ElementChanges::Trim.
+  bool MayTrim() const;
   // Rewrites a part of an existing string and marks it raw: the value becomes `new_size` bytes long
   // (cut, or zero bytes added), then `bytes` are written at `offset`. Keeps expiry.
   uint64_t Patch(Key* key, size_t offset, std::string_view bytes, size_t new_size);

@@ -177,11 +177,17 @@ Status RdbWriter::AppendKey(const Part& part, std::string* out) {
   if (db == all.end()) return Status::Ok();  // of a database that was flushed, or no client's
   Meta meta;
   std::string_view head;
-  if (ParseMeta(part.keys_at_->value(), &meta, &head).ok() && meta.type == ObjectType::kList) {
+  std::optional<ValuePieces> pieces;
+  const std::string_view record = part.keys_at_->value();
+  RETURN_IF_ERROR(ParseStoredMeta(record, &meta, &head, &pieces));
+  if (meta.type == ObjectType::kList) {
     RETURN_IF_ERROR(CheckHead(meta.type, head));
     list_ = {part.view_->NewIterator(), {}, {slot, meta.created}};
     CHECK(DecodeCount(head, &list_.size));
-    AppendElementPrefix(&list_.prefix, slot, physical, meta.created);
+    std::string prefix;
+    AppendElementPrefix(&prefix, slot, physical, meta.created);
+    list_.items =
+        std::make_unique<ElementWalk>(list_.records.get(), prefix, InlineElementsOf(record));
     losses_ |= LossesOf(meta);
     AppendHead(static_cast<uint32_t>(db - all.begin()), meta.expire_at_ms, kDumpList, name, out);
     AppendRdbLength(out, list_.size);
@@ -195,12 +201,11 @@ Status RdbWriter::AppendKey(const Part& part, std::string* out) {
 }
 
 Status RdbWriter::AppendItem(std::string* out) {
-  storage::StoreIterator& items = *list_.items;
+  ElementWalk& items = *list_.items;
   const bool is_first = list_.written++ == 0;
-  is_first ? items.Seek(list_.prefix) : items.Next();
+  is_first ? items.Seek() : items.Next();
   int64_t position;
-  if (!items.Valid() || !items.key().starts_with(list_.prefix) ||
-      !ListObject::DecodePosition(items.key().substr(list_.prefix.size()), &position)) {
+  if (!items.Valid() || !ListObject::DecodePosition(items.name(), &position)) {
     RETURN_IF_ERROR(items.status());
     return Status::Corruption("a list's items are not those that it had");
   }

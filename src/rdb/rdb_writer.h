@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "data/store/element_walk.h"
 #include "data/store/persist.h"
 #include "data/store/record.h"
 #include "storage/store/store.h"
@@ -96,8 +97,8 @@ class RdbWriter {
   bool begun_ = false;
   // A list may be larger than memory, so it is written item by item.
   struct OpenList {
-    std::unique_ptr<storage::StoreIterator> items;  // at the last one that was written
-    std::string prefix;                             // of their records' keys
+    std::unique_ptr<storage::StoreIterator> records;
+    std::unique_ptr<ElementWalk> items;  // at the last one that was written
     Generation generation;
     uint64_t size = 0;
     uint64_t written = 0;

@@ -411,6 +411,14 @@ void EffectRequests::ChangeList(const Effect& effect, const std::vector<ElementC
   ListPositions& list = at_->lists[effect.database][{effect.slot, effect.meta.created}];
   Gathered gathered(this, effect.key);
   for (const ElementChange& change : changes) {
+    if (change.trimmed > 0) {
+      list.Trim(change.is_back, change.trimmed);
+      gathered.Send();
+      const uint64_t first = change.is_back ? 0 : change.trimmed;
+      const uint64_t from_end = change.is_back ? change.trimmed + 1 : 1;
+      Ask({"LTRIM", effect.key, std::to_string(first), "-" + std::to_string(from_end)});
+      continue;
+    }
     int64_t position;
     CHECK(data::ListObject::DecodePosition(change.element, &position));
     const ListPositions::Rank place = list.Find(position);
@@ -495,9 +503,11 @@ void EffectRequests::ChangeStream(const Effect& effect, const std::vector<Elemen
   CHECK(data::DecodeStreamHead(effect.value, &head));
   std::vector<std::string> deleted;
   data::StreamId last_deleted;
+  bool has_trim = false;
   for (const ElementChange& change : changes) {
+    has_trim |= change.trimmed > 0;
     data::StreamElement element;
-    CHECK(data::DecodeStreamElement(change.element, &element));
+    CHECK(data::DecodeStreamElement(change.trimmed > 0 ? change.value : change.element, &element));
     if (!change.is_delete) {
       PutStreamElement(effect, change);
       continue;
@@ -522,7 +532,7 @@ void EffectRequests::ChangeStream(const Effect& effect, const std::vector<Elemen
     }
   }
   // Only XDEL notes what it has deleted. XTRIM takes all entries from the front.
-  if (!deleted.empty() && head.max_deleted < last_deleted) {
+  if (has_trim || (!deleted.empty() && head.max_deleted < last_deleted)) {
     data::StreamId behind = last_deleted;
     if (behind.Increment()) {
       Ask({"XTRIM", effect.key, "MINID", "=", behind.Text()});

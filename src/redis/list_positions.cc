@@ -66,6 +66,25 @@ void ListPositions::Insert(int64_t position) {
   }
 }
 
+void ListPositions::Trim(bool is_back, uint64_t count) {
+  CHECK(count <= size_);
+  size_ -= count;
+  size_t emptied = 0;
+  while (count > 0) {
+    Run& run = runs_[is_back ? runs_.size() - 1 - emptied : emptied];
+    const uint64_t taken = std::min(count, run.count);
+    count -= taken;
+    run.count -= taken;
+    if (run.count == 0) {
+      ++emptied;
+    } else if (!is_back) {
+      run.first += static_cast<int64_t>(taken) * kGap;
+    }
+  }
+  const auto first = is_back ? runs_.end() - static_cast<std::ptrdiff_t>(emptied) : runs_.begin();
+  runs_.erase(first, first + static_cast<std::ptrdiff_t>(emptied));
+}
+
 void ListPositions::Erase(int64_t position) {
   const size_t at = RunOf(position);
   CHECK(at < runs_.size());

@@ -22,6 +22,8 @@ class ListPositions {
   void Insert(int64_t position);
   // REQUIRES: an item is there.
   void Erase(int64_t position);
+  // Erases the first or the last `count` items. REQUIRES: there are so many.
+  void Trim(bool is_back, uint64_t count);
 
  private:
   // Items at first, first + kGap, …

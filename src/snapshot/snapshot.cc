@@ -39,9 +39,8 @@ Status SnapshotReader::System(std::string_view key, std::string* value) {
 }
 
 bool SnapshotReader::IsLeftOut(std::string_view key) const {
-  constexpr std::string_view kOfDatabases = "eglmx";  // have its number behind the slot
   if (key == kIdentityRecord) return true;
-  return kOfDatabases.find(key.front()) != std::string_view::npos && key.size() >= kMetaKeyPrefix &&
+  return kKindsOfDatabases.contains(key.front()) && key.size() >= kMetaKeyPrefix &&
          !databases_.IsLive(LoadFixed32BE(key.data() + 3));
 }
 

@@ -56,6 +56,24 @@ class ListChange {
     --size_;
     changes_.Delete(data::ListObject::EncodePosition(position));
   }
+  // Deletes the first or last `count` items. REQUIRES: they are there, and in memory.
+  void Trim(End end, uint64_t count) {
+    // Fewer are deleted more quickly one by one.
+    constexpr uint64_t kLeastTrimmed = 32;
+    if (count == 0) return;
+    const data::ListObject& list = *ListAt(*key_);
+    const bool is_back = end == End::kBack;
+    if (count < kLeastTrimmed || !ctx_.MayTrim()) {
+      return list.Walk(is_back ? list.size() - 1 : 0, is_back, [&](const auto& item) {
+        Delete(item.position);
+        return --count > 0;
+      });
+    }
+    const uint64_t first = is_back ? list.size() - count : 0;
+    changes_.Trim(is_back, data::ListObject::EncodePosition(list.At(first).position),
+                  data::ListObject::EncodePosition(list.At(first + count - 1).position), count);
+    size_ -= count;
+  }
   void Set(int64_t position, std::string_view value) {
     changes_.Put(data::ListObject::EncodePosition(position), value);
   }

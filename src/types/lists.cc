@@ -136,9 +136,9 @@ Items Pop(ExecContext& ctx, Key* key, End end, uint64_t count) {
   list->Walk(end == End::kFront ? 0 : list->size() - 1, end == End::kBack,
              [&](const ListObject::Item& item) {
                popped.emplace_back(item.value);
-               change.Delete(item.position);
                return popped.size() < count;
              });
+  change.Trim(end, count);
   change.Emit(PopEvent(end));
   return popped;
 }
@@ -243,16 +243,9 @@ void Ltrim(ExecContext& ctx) {
     const ListObject* list = ListAt(key);
     const auto [first, end] = PartOf(start, stop, list->size());
     ListChange change(ctx, &key);
-    const auto drop = [&](uint64_t begin, uint64_t count) {
-      if (count == 0) return;
-      list->Walk(begin, false, [&](const ListObject::Item& item) {
-        change.Delete(item.position);
-        return --count > 0;
-      });
-    };
     const uint64_t size = list->size();
-    drop(0, first);
-    drop(end, size - end);
+    change.Trim(End::kFront, first);
+    change.Trim(End::kBack, size - end);
     change.Emit("ltrim");
     // As in Redis, also when nothing was removed.
     if (first == 0 && end == size) ctx.Notify(key, engine::kListEvents, "ltrim");

@@ -482,6 +482,7 @@ void Node::WriteJobs(uint32_t number, Rng* rng) {
   const bool sync = mutant_ != Mutant::kStoreNotSynced && mutant_ != Mutant::kAppliedApart;
   data::PersistStats stats;
   job.piece_bytes = options_.piece_bytes;
+  job.may_use_format_6 = options_.uses_format_6;
   job.table_bytes = options_.folds && sync ? 1 : 0;
   if (const Status written = data::PersistEntries(store, job, sync, &stats); !written.ok()) {
     // Stores fail here, but they aren't damaged: the node would end of this after every start.

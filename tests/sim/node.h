@@ -133,6 +133,7 @@ struct NodeOptions {
   // Commands give way after each element.
   bool gives_way = false;
   size_t piece_bytes = 0;  // see data::PersistJob
+  bool uses_format_6 = true;
   // Entries are folded before they are written, and all batches are written as tables.
   bool folds = false;
   // It serves transactions over several partitions, and hands those that it leads to the leader of

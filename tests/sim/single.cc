@@ -40,6 +40,7 @@ class SingleRun {
     options.journals = &journals_;
     // A boot finds what one of the other kind has left.
     options.piece_bytes = disks_.boot % 2 == 0 ? 100 : 0;
+    options.uses_format_6 = disks_.boot % 3 != 1;
     options.folds = seed_ % 3 == 0;
     Node node(&disks_, options);
     // A disk that fails while booting is a crash like any other.

@@ -12,6 +12,25 @@
 #include "data/objects/stream_object.h"
 
 namespace holdfast::data {
+namespace {
+
+// What follows kind and element.
+bool ReadRestOfChange(uint8_t kind, ByteReader* in, ElementChange* change) {
+  if (kind == '+') return in->ReadLengthPrefixed(&change->value);
+  if (kind == 't') {
+    uint64_t at_ms;
+    if (!in->ReadVarint(&at_ms) || at_ms > INT64_MAX) return false;
+    change->expire_at_ms = static_cast<int64_t>(at_ms);
+    return true;
+  }
+  change->is_delete = true;
+  if (kind == '-') return true;
+  change->is_back = kind == '>';
+  return (kind == '<' || kind == '>') && in->ReadLengthPrefixed(&change->value) &&
+         in->ReadVarint(&change->trimmed) && change->trimmed > 0;
+}
+
+}  // namespace
 
 const EncodingLimits& CollectionOptions::Limits() const {
   static const EncodingLimits defaults;
@@ -52,6 +71,10 @@ std::unique_ptr<Collection> NewCollection(ObjectType type, const CollectionOptio
 void Collection::SetExpiry(std::string_view /*element*/, int64_t /*at_ms*/,
                            const CollectionOptions& /*options*/) {
   CHECK_MSG(false, "elements of this type don't expire");
+}
+
+void Collection::Trim(std::string_view /*first*/, std::string_view /*last*/) {
+  CHECK_MSG(false, "a collection of this type isn't trimmed");
 }
 
 void Collection::SetExpiryIn(std::unique_ptr<ElementExpiries>* expiries, uint64_t hash_seed,
@@ -103,6 +126,18 @@ Status CheckElement(ObjectType type, std::string_view element, std::string_view 
   return Status::Ok();
 }
 
+Status CheckTrim(ObjectType type, std::string_view first, std::string_view last) {
+  const auto is_bound = [type](std::string_view element) {
+    int64_t position;
+    if (type == ObjectType::kList) return ListObject::DecodePosition(element, &position);
+    StreamElement entry;
+    return type == ObjectType::kStream && DecodeStreamElement(element, &entry) &&
+           entry.kind == StreamKind::kEntry;
+  };
+  if (is_bound(first) && is_bound(last) && first <= last) return Status::Ok();
+  return Status::Corruption("a trim of elements that can't be");
+}
+
 Status CheckHead(ObjectType type, std::string_view head) {
   if (!HasElements(type)) return Status::Corruption("the head of a value that has no elements");
   StreamHead stream;
@@ -145,7 +180,21 @@ void ElementChanges::Delete(std::string_view element) {
   AppendChange(&bytes_, {.is_delete = true, .element = element, .value = {}});
 }
 
+void ElementChanges::Trim(bool is_back, std::string_view first, std::string_view last,
+                          uint64_t count) {
+  CHECK(count > 0);
+  AppendChange(
+      &bytes_,
+      {.is_delete = true, .element = first, .value = last, .trimmed = count, .is_back = is_back});
+}
+
 void AppendChange(std::string* changes, const ElementChange& change) {
+  if (change.trimmed > 0) {
+    changes->push_back(change.is_back ? '>' : '<');
+    AppendLengthPrefixed(changes, change.element);
+    AppendLengthPrefixed(changes, change.value);
+    return AppendVarint(changes, change.trimmed);
+  }
   const bool sets_expiry = change.expire_at_ms.has_value();
   changes->push_back(sets_expiry ? 't' : change.is_delete ? '-' : '+');
   AppendLengthPrefixed(changes, change.element);
@@ -166,11 +215,7 @@ Status ForEachChange(std::string_view changes,
     if (!in.ReadByte(&kind) || !in.ReadLengthPrefixed(&change.element)) {
       return Status::Corruption("a change of an element is cut short");
     }
-    change.is_delete = kind == '-';
-    uint64_t at_ms;
-    if (kind == 't' && in.ReadVarint(&at_ms) && at_ms <= INT64_MAX) {
-      change.expire_at_ms = static_cast<int64_t>(at_ms);
-    } else if (!change.is_delete && (kind != '+' || !in.ReadLengthPrefixed(&change.value))) {
+    if (!ReadRestOfChange(kind, &in, &change)) {
       return Status::Corruption("a damaged change of an element");
     }
     RETURN_IF_ERROR(visit(change));

@@ -1,8 +1,8 @@
 // A value that consists of elements: a hash, a set, a sorted set, a list, a stream, a journal.
 //
-// In the store each element is a record of its own (data/store/record.h), so that changing one
-// field of a hash of a million writes one record. In memory each type has a form of its own.
-// Collections change only through Put and Delete, with what an effect carries
+// In the store all types have the same forms (data/store/record.h), in which changing one field of
+// a hash of a million writes one small record. In memory each type has a form of its own.
+// Collections change only through Put, Delete and Trim, with what an effect carries
 // (docs/design.md#only-effects-change-state). Loop thread of the owning core only, or the thread
 // that builds the collection before it is shared.
 #pragma once
@@ -80,6 +80,8 @@ class Collection {
   int64_t ExpiryOf(std::string_view element) const;
   // False when there is no such element.
   virtual bool Delete(std::string_view element) = 0;
+  // Deletes the elements from `first` to `last`. REQUIRES: CheckTrim is OK.
+  virtual void Trim(std::string_view first, std::string_view last);
   virtual bool Contains(std::string_view element) const = 0;
   // The hash table in which it looks its elements up; null if it has none.
   virtual const ElementTable* element_table() const { return nullptr; }
@@ -106,6 +108,8 @@ bool SomeExpire(ObjectType type, std::string_view head);
 
 // Whether a record may be an element of such a collection. Corruption when not.
 Status CheckElement(ObjectType type, std::string_view element, std::string_view value);
+// Whether such a collection may be trimmed from `first` to `last`. Corruption when not.
+Status CheckTrim(ObjectType type, std::string_view first, std::string_view last);
 // Whether the bytes may be the head of such a collection. Corruption when not, or when it says that
 // a collection is empty that can't be.
 Status CheckHead(ObjectType type, std::string_view head);
@@ -115,6 +119,10 @@ Status CheckHead(ObjectType type, std::string_view head);
 //   '+' length element length value     put
 //   '-' length element                  delete
 //   't' length element time(varint)     when it expires, in ms since 1970 UTC; 0: it doesn't
+//   '<' length first length last count(varint)
+//                                       trim: deletes these elements, which are the first ones of a
+//                                       list or the first entries of a stream. Not known to 0.5.0
+//   '>' the same                        of the last ones of a list
 // A put leaves the time as it is, and what is deleted has none any more: a 't' goes before the '-'
 // when it had one. Releases up to 0.1.0 don't know 't'.
 class ElementChanges {
@@ -123,6 +131,7 @@ class ElementChanges {
   // REQUIRES: the element is there, or was put before.
   void SetExpiry(std::string_view element, int64_t at_ms);
   void Delete(std::string_view element);
+  void Trim(bool is_back, std::string_view first, std::string_view last, uint64_t count);
   // Makes room for so many elements, whose names and values are so long together.
   void Reserve(size_t elements, size_t bytes);
   bool empty() const { return bytes_.empty(); }
@@ -137,6 +146,9 @@ struct ElementChange {
   std::string_view element;
   std::string_view value;
   std::optional<int64_t> expire_at_ms = {};  // set: this is all that changes
+  // Of a trim, which is a deletion from `element` to `value`: how many go, and at which end.
+  uint64_t trimmed = 0;
+  bool is_back = false;
 };
 // Appends the change as ElementChanges has it.
 void AppendChange(std::string* changes, const ElementChange& change);
@@ -144,6 +156,8 @@ inline void ApplyChange(Collection* collection, const ElementChange& change,
                         const CollectionOptions& options) {
   if (change.expire_at_ms.has_value()) {
     collection->SetExpiry(change.element, *change.expire_at_ms, options);
+  } else if (change.trimmed > 0) {
+    collection->Trim(change.element, change.value);
   } else if (change.is_delete) {
     collection->Delete(change.element);
   } else {

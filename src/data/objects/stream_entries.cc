@@ -226,6 +226,15 @@ bool StreamEntries::Erase(StreamId id) {
   return true;
 }
 
+void StreamEntries::Trim(StreamId last) {
+  while (!nodes_.empty() && nodes_.front()->LastId() <= last) {
+    size_ -= nodes_.front()->live();
+    node_bytes_ -= nodes_.front()->MemoryBytes();
+    nodes_.pop_front();
+  }
+  while (size_ > 0 && first_id() <= last) Erase(first_id());
+}
+
 bool StreamEntries::Contains(StreamId id) const {
   const size_t place = NodeOf(id);
   if (place == nodes_.size()) return false;

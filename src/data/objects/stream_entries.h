@@ -44,6 +44,8 @@ class StreamEntries {
   void Put(StreamId id, std::string_view fields);
   // False when there is no such entry.
   bool Erase(StreamId id);
+  // Erases all entries up to `last`.
+  void Trim(StreamId last);
   bool Contains(StreamId id) const;
 
   // Visits entries from `first` to `last`, both included, in order or backwards, until `visit`

@@ -218,6 +218,13 @@ bool StreamObject::Delete(std::string_view bytes) {
   return false;
 }
 
+void StreamObject::Trim(std::string_view /*first*/, std::string_view last) {
+  StreamElement element;
+  CHECK(DecodeStreamElement(last, &element));
+  entries_.Trim(element.id);
+  head_.entries = entries_.size();
+}
+
 bool StreamObject::DeleteGroup(std::string_view name) {
   const auto it = groups_.find(name);
   if (it == groups_.end()) return false;

@@ -81,6 +81,7 @@ class StreamObject final : public Collection {
   void Put(std::string_view element, std::string_view value,
            const CollectionOptions& options) override;
   bool Delete(std::string_view element) override;
+  void Trim(std::string_view first, std::string_view last) override;
   bool Contains(std::string_view element) const override;
   // Visits groups before their consumers, and consumers before their pending entries.
   void ForEach(const std::function<void(std::string_view element, std::string_view value)>& visit)

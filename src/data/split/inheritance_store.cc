@@ -78,7 +78,7 @@ class ChildWriter {
         goes_on_(goes_on) {}
 
   Status CopyAll() {
-    for (const char kind : std::string_view("eglmx")) {
+    for (const char kind : kKindsOfDatabases) {
       for (size_t i = 0; i < parents_.size(); ++i) RETURN_IF_ERROR(CopyKeys(i, kind));
     }
     for (size_t i = 0; i < parents_.size(); ++i) RETURN_IF_ERROR(CopyReceipts(i));

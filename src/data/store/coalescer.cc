@@ -87,7 +87,7 @@ Pending* Coalescer::Touch(uint32_t hash, std::string_view record_key, uint32_t d
   *fresh = place == records_.size();
   if (*fresh) {
     records_.emplace_back();
-    records_.back().record_key = is_folding_ ? Keep(record_key) : record_key;
+    records_.back().record_key = is_folding() ? Keep(record_key) : record_key;
     records_.back().database = database;
     memory_bytes_ += kRecordBytes + record_key.size();
   }
@@ -110,13 +110,10 @@ void Coalescer::CarryOut() {
   for (const Change& change : changes) {
     bool fresh;
     Pending* pending = Touch(change.hash, change.record_key, change.database, &fresh);
-    if (change.collection == 0) {
-      // The key that stands beside the value: both are read when the batch is built.
-      if (!is_folding_) pending->record_key = change.record_key;
-    } else if (fresh) {
-      if (!is_folding_) pending->record_key = Keep(change.record_key);
-      pending->collection = change.collection;
-      pending->is_new = change.is_new;
+    // The key that stands beside the value: both are read when the batch is built.
+    if (!is_folding()) pending->record_key = change.record_key;
+    if (change.collection != 0) {
+      collections_[change.collection - 1].place = static_cast<size_t>(pending - records_.data());
     }
     pending->merged.reset();
     SetRecord(change, pending);
@@ -127,12 +124,12 @@ void Coalescer::CarryOut() {
 
 void Coalescer::SetRecord(const Change& change, Pending* pending) {
   const size_t size = change.record.size();
-  const bool may_vanish = is_folding_ && !change.is_kept && size > 0;
+  const bool may_vanish = is_folding() && !change.is_kept && size > 0;
   const bool is_copied = may_vanish && size <= kMostCopiedBytes;
   needs_payload_ |= may_vanish && !is_copied;
   // Memory of kept_ counts until the batch is written, also when its record has moved on.
   if (pending->room == 0) whole_record_bytes_ -= pending->record.size();
-  if (is_folding_ && pending->room > 0 && size <= pending->room) {
+  if (is_folding() && pending->room > 0 && size <= pending->room) {
     char* const place = const_cast<char*>(pending->record.data());
     pending->record = {place, change.record.copy(place, size)};
   } else if (is_copied) {
@@ -151,13 +148,13 @@ void Coalescer::SetRecord(const Change& change, Pending* pending) {
 
 Status Coalescer::Fold(const SharedBytes& payload) {
   CHECK(payload != nullptr && waiting_count_ == 0);
-  is_folding_ = true;
+  folded_ = &payload;
   const Status status = ForEachEffect(*payload, [this](const Effect& effect) {
     needs_payload_ |= effect.history.id != 0;  // by past_
     return Add(effect);
   });
   CarryOut();
-  is_folding_ = false;
+  folded_ = nullptr;
   if (std::exchange(needs_payload_, false)) held_.push_back(payload);
   return status.ok() ? AddParts(*payload) : status;
 }
@@ -193,7 +190,8 @@ Status Coalescer::Add(const Effect& effect) {
                  effect.kind == EffectKind::kDelete});
       return Status::Ok();
     case EffectKind::kElements:
-      return AddElements(effect);
+      AddElements(effect);
+      return Status::Ok();
     case EffectKind::kRemove:
       AddRemoved(effect);
       return Status::Ok();
@@ -234,9 +232,10 @@ Status Coalescer::ReadBase(const Pending& pending, bool needs_value, Merged* mer
   std::string_view value;
   RETURN_IF_ERROR(ParseStoredMeta(merged->value, &merged->meta, &value, &merged->pieces));
   if (merged->pieces.has_value()) merged->stored_size = merged->pieces->size;
+  merged->inline_elements = InlineElementsOf(merged->value);
   merged->value.erase(0, merged->value.size() - value.size());
   merged->owned = true;
-  memory_bytes_ += merged->value.size();
+  memory_bytes_ += merged->value.size() + merged->inline_elements.size();
   return Status::Ok();
 }
 
@@ -359,8 +358,10 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
   CarryOut();
   batch_.Clear();
   piece_bytes_ = job.piece_bytes;
+  RETURN_IF_ERROR(WriteCollections(job.may_use_format_6));
   const bool is_table = IsTable(job);
   std::vector<storage::StoreChange> sorted;
+  if (job.may_use_format_6) RETURN_IF_ERROR(RaiseFormat());
   RETURN_IF_ERROR(FindPieces());
   RETURN_IF_ERROR(Build(&batch_, is_table ? &sorted : nullptr));
   RETURN_IF_ERROR(receipts_.Write(store_, &batch_));
@@ -391,14 +392,23 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
   return status;
 }
 
+Status Coalescer::RaiseFormat() {
+  std::string identity;
+  const Status found = store_->Get(kIdentityRecord, &identity);
+  if (found.code() == Code::kNotFound) return Status::Ok();
+  RETURN_IF_ERROR(found);
+  if (!identity.starts_with(static_cast<char>(kRecordFormat))) return Status::Ok();
+  identity[0] = static_cast<char>(kStoreFormat);
+  batch_.Put(kIdentityRecord, identity);
+  return Status::Ok();
+}
+
 void Coalescer::StartOver() {
   pieces_.clear();
   records_.clear();
   collections_.clear();
   collection_places_.clear();
   places_.Clear();
-  elements_.clear();
-  listed_ = 0;
   kept_.release();
   databases_ = {};
   held_.clear();
@@ -512,7 +522,8 @@ Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) 
       meta = merged->meta;
       value = merged->bytes();
     } else {
-      RETURN_IF_ERROR(ParseMeta(pending.record, &meta, &value));
+      std::optional<ValuePieces> none;
+      RETURN_IF_ERROR(ParseStoredMeta(pending.record, &meta, &value, &none));
     }
     // `size` may count the meta, too. An empty value has no piece that would tell their size.
     if (meta.type == ObjectType::kString && !value.empty() && !meta.in_history) {
@@ -524,8 +535,7 @@ Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) 
   std::string_view record = pending.record;
   if (merged != nullptr) {
     scratch_.clear();
-    AppendMeta(&scratch_, merged->meta);
-    scratch_.append(merged->bytes());
+    AppendStoredMeta(&scratch_, merged->meta, merged->bytes(), merged->inline_elements);
     record = scratch_;
   }
   batch->Put(pending.record_key, record);
@@ -554,10 +564,7 @@ Status Coalescer::Build(storage::StoreBatch* batch, std::vector<storage::StoreCh
   std::vector<Ordered> order;
   order.reserve(records_.size());
   for (const Pending& pending : records_) {
-    const bool is_garbage =
-        pending.collection != 0 && collections_[pending.collection - 1].is_removed;
-    if (is_garbage || (pending.is_new && pending.deleted) ||
-        (remapped && !live.IsLive(pending.database))) {
+    if (remapped && !live.IsLive(pending.database)) {
       ++stats_.records_skipped;
     } else {
       order.push_back({0, 0, &pending});

@@ -21,6 +21,8 @@
 #include "data/history/past_record.h"
 #include "data/objects/collection.h"
 #include "data/receipt_blocks.h"
+#include "data/store/element_writer.h"
+#include "data/store/pending_elements.h"
 #include "data/store/persist.h"
 
 namespace holdfast::data {
@@ -36,6 +38,7 @@ struct Merged {
   std::map<uint32_t, std::string> patched;  // the pieces that change, by their numbers
   std::string_view kept;                    // the value while !owned; points into a payload
   std::string value;                        // the value when owned
+  std::string inline_elements;              // of a collection that was read from the store
   bool owned = false;
   bool is_unread = false;  // the value is the record's body in the store, and stays so
 
@@ -48,10 +51,7 @@ struct Pending {
   std::string_view record;  // the whole record's value; unused when merged is set
   std::unique_ptr<Merged> merged;
   uint32_t database = 0;
-  // Of an element or its expiry: the place of its collection in Coalescer::collections_, and 1.
-  uint32_t collection : 30 = 0;
-  bool deleted : 1 = false;
-  bool is_new : 1 = false;  // the store is known to lack it
+  bool deleted = false;
   // The size of the memory at `record` if that is a copy, which the next one may overwrite; else 0.
   uint32_t room = 0;
 };
@@ -128,17 +128,30 @@ class Coalescer {
     std::string_view record;
     uint32_t database;
     bool deleted = false;
-    uint32_t collection = 0;  // see Pending; then record_key is in waiting_keys_
-    bool is_new = false;
-    bool is_kept = false;  // `record` is in kept_ already
+    uint32_t collection = 0;  // whose meta record this is: its place in collections_, and 1
+    bool is_kept = false;     // `record` is in kept_ already
     uint32_t hash = 0;
+  };
+  // Which of a collection's elements the store has in runs and singles.
+  enum class Stored : uint8_t {
+    kUnknown,    // its meta record has to be read, which may have them inline
+    kNone,       // all are pending
+    kLeftovers,  // all are pending, but a copy that a crash has interrupted may have left some
+    kSome,
   };
   // A collection that the batch changes.
   struct Changed {
-    std::span<char> head;          // room for its meta record
-    std::optional<uint64_t> size;  // after the last effect, if its head tells
-    bool is_new = false;           // the store has no record of it
-    bool has_expiries = false;     // the batch changes expiry records
+    uint16_t slot = 0;
+    uint32_t database = 0;
+    uint64_t generation = 0;
+    std::span<char> head = {};          // room for its meta record
+    size_t place = PlaceByKey::kNone;   // of that in records_
+    std::optional<uint64_t> size = {};  // after the last effect, if its head tells
+    PendingElements elements = {};
+    ObjectType type = ObjectType::kHash;
+    Stored stored = Stored::kUnknown;
+    bool is_new = false;        // the store has no record of it
+    bool has_expiries = false;  // the store may have expiry records that the head doesn't tell of
     bool is_removed = false;
   };
   // A record while it is sorted, with sixteen bytes of its key as numbers: the keys are spread over
@@ -155,21 +168,31 @@ class Coalescer {
   // A larger record costs more to copy than its payload costs to hold.
   static constexpr size_t kMostCopiedBytes = 4096;
 
+  bool is_folding() const { return folded_ != nullptr; }
   bool IsTable(const PersistJob& job) const;
   void CarryOut();
   void SetRecord(const Change& change, Pending* pending);
   void Add(const Change& change);
   // ---- Collections (coalescer_collections.cc).
-  // See Pending::collection.
-  uint32_t CollectionOf(const Effect& effect);
-  Status AddElements(const Effect& effect);
+  Changed& CollectionOf(const Effect& effect);
+  void AddElements(const Effect& effect);
   void AddRemoved(const Effect& effect);
   Status AddCopied(const Effect& effect);
-  // Copies records in the store, as this job leaves them: those whose keys begin with `from`. The
-  // last ones are in the batch then.
-  Status CopyRecords(const std::string& from, const std::string& to, storage::StoreBatch* batch);
+  // Makes the store's records of this kind for `to` those that it has for `from`.
+  Status CopyRecords(char kind, const Changed& from, const Changed& to);
   // The meta record of a collection that the effect leaves.
   void AddHead(const Effect& effect, Changed* collection);
+  // Adds its pending elements to memory_bytes(), or with -1 takes them out.
+  void CountElements(const Changed& collection, int sign);
+  // Finds out what is Stored::kUnknown.
+  Status ReadInline(std::string_view record_key, Changed* collection);
+  // Turns the pending elements of all collections into records.
+  Status WriteCollections(bool packs);
+  Status WriteCollection(Changed* collection, bool packs, ElementWriter* writer);
+  Status WriteGarbage(const Changed& collection, ElementWriter* writer);
+  void PutInline(std::string_view elements, Pending* pending);
+  // A record that nothing else in the batch changes. Only its key is copied.
+  void AddFinal(const storage::StoreChange& change);
 
   // A copy, which lives as long as the batch that is being made.
   std::string_view Keep(std::string_view bytes);
@@ -188,6 +211,8 @@ class Coalescer {
   Status Build(storage::StoreBatch* batch, std::vector<storage::StoreChange>* sorted);
   bool IsStoredAsItIs(const Pending& pending) const;
   void StartOver();
+  // Adds what makes 0.5.0 refuse the store.
+  Status RaiseFormat();
   Status PutRecord(const Pending& pending, storage::StoreBatch* batch);
   Status PutInPieces(std::string_view record_key, const Meta& meta, std::string_view value,
                      storage::StoreBatch* batch);
@@ -195,26 +220,22 @@ class Coalescer {
   void DropPieces(const Pending& pending, bool replaced, storage::StoreBatch* batch);
   // The last key comes first. REQUIRES: the keys have the same `known` bytes in front.
   static void SortBackwards(std::span<Ordered> order, size_t known);
-  // The places in records_ of a generation's elements, or of their expiry records. `prefix`: what
-  // their record keys begin with.
-  const std::vector<uint32_t>& ElementsOf(const std::string& prefix);
 
   storage::Store* store_;
-  size_t piece_bytes_ = 0;  // of the job that is being written
-  bool is_folding_ = false;
-  bool needs_payload_ = false;     // a view of the payload that is being folded has been kept
-  std::vector<SharedBytes> held_;  // such payloads
+  size_t piece_bytes_ = 0;               // of the job that is being written
+  const SharedBytes* folded_ = nullptr;  // the payload that is being folded
+  bool needs_payload_ = false;           // a view of the payload that is being folded has been kept
+  std::vector<SharedBytes> held_;        // such payloads
   std::vector<Pending> records_;
   PlaceByKey places_;
   std::array<Change, 16> waiting_{};
-  std::array<std::string, 16> waiting_keys_;
   size_t waiting_count_ = 0;
   std::vector<Changed> collections_;
-  // Pending::collection, by slot, database and generation.
+  // Change::collection, by slot, database and generation.
   absl::flat_hash_map<std::tuple<uint16_t, uint32_t, uint64_t>, uint32_t> collection_places_;
-  // For ElementsOf: places by prefix, of the first listed_ records. Made for copy effects only.
-  absl::flat_hash_map<std::string, std::vector<uint32_t>> elements_;
-  size_t listed_ = 0;
+  // Of the collection that is being written.
+  ElementOutcome outcome_;
+  std::string inline_record_;
   // While a batch is built: the generations of the pieces that the store has of values in records_.
   absl::flat_hash_map<const Pending*, uint64_t> pieces_;
   // Keys and values that no payload contains as they are, or whose payloads were folded.

@@ -1,41 +1,51 @@
 // What a persist job does to the records of collections; see data/store/coalescer.h.
-#include <map>
+#include <algorithm>
+#include <ranges>
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "data/store/coalescer.h"
 
 namespace holdfast::data {
 namespace {
 
-// The heads of these types begin with the number of element records.
+// What a batch may have to rewrite, for a collection that the store has and for a deletion out of a
+// run. At worst it is some eight times as much.
+constexpr size_t kRewrittenBytes = 256;
+
 std::optional<uint64_t> SizeAfter(const Effect& effect) {
-  const ObjectType type = effect.meta.type;
-  const bool is_counted =
-      type == ObjectType::kList || type == ObjectType::kSortedSet || ElementsMayExpire(type);
   uint64_t size;
-  if (!is_counted || !ByteReader(effect.value).ReadVarint(&size)) return std::nullopt;
+  if (!HasRuns(effect.meta.type) || !ByteReader(effect.value).ReadVarint(&size)) return {};
   return size;
 }
 
-// Whether each element that the effect puts is a new one, given that it has added so many.
-bool PutsOnlyNew(const Effect& effect, uint64_t added) {
-  uint64_t puts = 0;
-  bool deletes = false;
-  const auto count = [&](const ElementChange& change) {
-    deletes |= change.is_delete;
-    if (!change.expire_at_ms.has_value()) ++puts;
-    return Status::Ok();
-  };
-  return ForEachChange(effect.changes, count).ok() && !deletes && puts == added;
+std::string PrefixOf(char kind, const auto& collection) {
+  std::string prefix;
+  AppendElementPrefix(&prefix, collection.slot, collection.database, collection.generation);
+  prefix[0] = kind;
+  return prefix;
 }
 
 }  // namespace
 
-uint32_t Coalescer::CollectionOf(const Effect& effect) {
+// ---- Effects
+
+Coalescer::Changed& Coalescer::CollectionOf(const Effect& effect) {
   const auto [it, fresh] = collection_places_.try_emplace(
       {effect.slot, effect.database, effect.meta.created}, collections_.size() + 1);
-  if (fresh) collections_.emplace_back();
-  return it->second;
+  if (fresh) collections_.push_back({effect.slot, effect.database, effect.meta.created});
+  return collections_[it->second - 1];
+}
+
+void Coalescer::CountElements(const Changed& collection, int sign) {
+  const ChangeCounts& counts = collection.elements.counts();
+  size_t bytes = (counts.puts + counts.deletes + counts.expiries) * kRecordBytes;
+  if (!collection.is_new && counts.total() > 0) {
+    const uint64_t scattered = collection.type == ObjectType::kList ? 0 : counts.deletes;
+    bytes += counts.trimmed * kRecordBytes + (1 + scattered) * kRewrittenBytes;
+  }
+  memory_bytes_ += sign * bytes;
+  whole_record_bytes_ += sign * collection.elements.bytes();
 }
 
 void Coalescer::AddHead(const Effect& effect, Changed* collection) {
@@ -49,127 +59,215 @@ void Coalescer::AddHead(const Effect& effect, Changed* collection) {
             size + kRoomToGrow};
   }
   effect.value.copy(std::copy(meta, meta_end, head.data()), effect.value.size());
+  collection->type = effect.meta.type;
   collection->size = SizeAfter(effect);
   Add(Change{.record_key = effect.record_key,
              .record = {head.data(), size},
              .database = effect.database,
+             .collection = static_cast<uint32_t>(collection - collections_.data()) + 1,
              .is_kept = true});
 }
 
-Status Coalescer::AddElements(const Effect& effect) {
-  const uint32_t number = CollectionOf(effect);
-  Changed& collection = collections_[number - 1];
+void Coalescer::AddElements(const Effect& effect) {
+  Changed& collection = CollectionOf(effect);
+  const bool is_first = collection.head.empty();
   // An effect that keeps the revision, and so the version, is marked as raw.
-  const bool creates = collection.head.empty() && effect.meta.version == 1 &&
+  const bool creates = is_first && effect.meta.version == 1 &&
                        effect.meta.revision == effect.meta.created && !effect.meta.raw;
   const uint64_t before = creates ? 0 : collection.size.value_or(UINT64_MAX);
   AddHead(effect, &collection);
   const uint64_t after = collection.size.value_or(0);
-  const bool are_new = after > before && PutsOnlyNew(effect, after - before);
-  collection.is_new |= creates && are_new;
-  return ForEachChange(effect.changes, [&](const ElementChange& one) {
-    Change change{
-        {}, one.value, effect.database, one.is_delete, number, are_new || collection.is_new};
-    std::string& key = waiting_keys_[waiting_count_];
-    key.clear();
-    if (one.expire_at_ms.has_value()) {
-      AppendExpiryPrefix(&key, effect.slot, effect.database, effect.meta.created);
-      collection.has_expiries = true;
-      change.deleted = *one.expire_at_ms == 0;
-      change.is_new = collection.is_new;
-      change.is_kept = true;
-      if (!change.deleted) change.record = Keep(EncodeExpiry(*one.expire_at_ms));
-    } else {
-      AppendElementPrefix(&key, effect.slot, effect.database, effect.meta.created);
-    }
-    change.record_key = key.append(one.element);
-    Add(change);
-    return Status::Ok();
-  });
+  const ChangeCounts counts = ChangeCounts::Of(effect.changes);
+  const bool are_new =
+      after > before && counts.puts == after - before && counts.deletes + counts.trimmed == 0;
+  if (creates && are_new) {
+    collection.is_new = true;
+    collection.stored = Stored::kNone;
+  } else if (is_first && (!HasRuns(collection.type) || after > kMostInlineElements + counts.puts)) {
+    collection.stored = Stored::kSome;
+  }
+  collection.has_expiries |= counts.expiries > 0;
+  PendingElements::Part part{{nullptr, effect.changes}, are_new};
+  if (is_folding() && effect.changes.size() <= kMostCopiedBytes) {
+    part = PendingElements::Part::CopyOf(effect.changes, are_new);
+  } else if (is_folding()) {
+    part.changes = folded_->Part(effect.changes);
+  }
+  CountElements(collection, -1);
+  collection.elements.Add(std::move(part), counts);
+  CountElements(collection, 1);
 }
 
-// None of the batch's changes of its elements is written: what the store has of them is garbage.
 void Coalescer::AddRemoved(const Effect& effect) {
   Add(Change{effect.record_key, {}, effect.database, /*deleted=*/true});
-  Changed& collection = collections_[CollectionOf(effect) - 1];
+  Changed& collection = CollectionOf(effect);
+  CountElements(collection, -1);
+  stats_.records_skipped += collection.elements.counts().puts;
+  collection.elements = {};
+  collection.has_expiries |= effect.has_expiries;
   collection.is_removed = true;
-  if (collection.is_new) return;
-  ++stats_.removed;
-  std::string key;
-  AppendGarbageKey(&key, effect.slot, effect.database, effect.meta.created);
-  const bool has_expiries = effect.has_expiries || collection.has_expiries;
-  Add(Change{Keep(key), has_expiries ? kGarbageWithExpiries : kGarbageValue, effect.database});
 }
 
-const std::vector<uint32_t>& Coalescer::ElementsOf(const std::string& prefix) {
-  for (; listed_ < records_.size(); ++listed_) {
-    const std::string_view key = records_[listed_].record_key;
-    if (!key.starts_with('e') && !key.starts_with('x')) continue;
-    elements_[std::string(key.substr(0, prefix.size()))].push_back(static_cast<uint32_t>(listed_));
-  }
-  return elements_[prefix];
-}
-
-// The elements of the copy go to the store at once, since there may be any number of them. They
-// belong to no key until the meta record follows with the rest of the job. After a crash before
-// that, the entry is replayed, and they are written again.
+// The copy gets the source's pending elements, and its records. These go to the store at once,
+// since there may be any number of them. They belong to no key until the meta record follows with
+// the rest of the job. After a crash before that, the entry is replayed, and they are written
+// again.
 Status Coalescer::AddCopied(const Effect& effect) {
-  CarryOut();
-  uint16_t slot;
-  uint32_t database;
+  Changed source{.generation = effect.generation};
   std::string_view name;
-  if (!ParseMetaKey(effect.source, &slot, &database, &name)) {
+  if (!ParseMetaKey(effect.source, &source.slot, &source.database, &name)) {
     return Status::Corruption("a copy of a key that can't be");
   }
-  std::string from;
-  AppendElementPrefix(&from, slot, database, effect.generation);
-  std::string to;
-  AppendElementPrefix(&to, effect.slot, effect.database, effect.meta.created);
-  storage::StoreBatch batch;
-  RETURN_IF_ERROR(CopyRecords(from, to, &batch));
-  if (SomeExpire(effect.meta.type, effect.value)) {
-    from.clear();
-    to.clear();
-    AppendExpiryPrefix(&from, slot, database, effect.generation);
-    AppendExpiryPrefix(&to, effect.slot, effect.database, effect.meta.created);
-    RETURN_IF_ERROR(CopyRecords(from, to, &batch));
+  const auto found = collection_places_.find({source.slot, source.database, source.generation});
+  if (found != collection_places_.end()) source = collections_[found->second - 1];
+  RETURN_IF_ERROR(ReadInline(effect.source, &source));
+  Changed& copy = CollectionOf(effect);
+  if (source.stored == Stored::kSome) {
+    RETURN_IF_ERROR(CopyRecords(kElementRecords[0], source, copy));
+    RETURN_IF_ERROR(CopyRecords(kRunRecords, source, copy));
   }
-  RETURN_IF_ERROR(store_->Write(batch, /*sync=*/false));
-  AddHead(effect, &collections_[CollectionOf(effect) - 1]);
+  if (!source.is_new && SomeExpire(effect.meta.type, effect.value)) {
+    RETURN_IF_ERROR(CopyRecords('x', source, copy));
+  }
+  AddHead(effect, &copy);
+  copy.stored = source.stored == Stored::kSome ? Stored::kSome : Stored::kLeftovers;
+  copy.has_expiries = source.has_expiries;
+  copy.elements = std::move(source.elements);
+  // 0.5.0 has copied pending elements at once, too.
+  copy.elements.ForgetNew();
+  CountElements(copy, 1);
   return Status::Ok();
 }
 
-Status Coalescer::CopyRecords(const std::string& from, const std::string& to,
-                              storage::StoreBatch* batch) {
-  // What this job has done to the source.
-  std::map<std::string_view, const Pending*> changed;
-  for (const uint32_t i : ElementsOf(from)) changed[records_[i].record_key] = &records_[i];
-  Status status;
-  const auto copy = [&](std::string_view record_key, std::string_view value) {
-    batch->Put(to + std::string(record_key.substr(from.size())), value);
-    ++stats_.records_written;
-    stats_.bytes_written += record_key.size() + value.size();
-    if (batch->bytes() < kMaxBatchBytes || !status.ok()) return;
-    status = store_->Write(*batch, /*sync=*/false);
-    batch->Clear();
-  };
-  auto next_changed = changed.begin();
-  const auto copy_changed = [&] {
-    const auto& [record_key, pending] = *next_changed++;
-    if (!pending->deleted) copy(record_key, pending->record);
+Status Coalescer::CopyRecords(char kind, const Changed& from, const Changed& to) {
+  const std::string from_prefix = PrefixOf(kind, from);
+  const std::string to_prefix = PrefixOf(kind, to);
+  storage::StoreBatch batch;
+  const auto write_above = [&](size_t bytes) {
+    if (batch.changes() == 0 || batch.bytes() <= bytes) return Status::Ok();
+    const Status status = store_->Write(batch, /*sync=*/false);
+    batch.Clear();
+    return status;
   };
   const std::unique_ptr<storage::StoreIterator> stored = store_->NewIterator();
-  for (stored->Seek(from); stored->Valid() && stored->key().starts_with(from); stored->Next()) {
-    while (next_changed != changed.end() && next_changed->first < stored->key()) copy_changed();
-    if (next_changed != changed.end() && next_changed->first == stored->key()) {
-      copy_changed();
-    } else {
-      copy(stored->key(), stored->value());
-    }
+  const auto is_in = [&stored](const std::string& prefix) {
+    return stored->Valid() && stored->key().starts_with(prefix);
+  };
+  // Before a crash the source may have been copied as it was at another entry.
+  for (stored->Seek(to_prefix); is_in(to_prefix); stored->Next()) {
+    batch.Delete(stored->key());
+    RETURN_IF_ERROR(write_above(kMaxBatchBytes));
   }
   RETURN_IF_ERROR(stored->status());
-  while (next_changed != changed.end()) copy_changed();
-  return status;
+  for (stored->Seek(from_prefix); is_in(from_prefix); stored->Next()) {
+    batch.Put(auto(to_prefix).append(stored->key().substr(from_prefix.size())), stored->value());
+    ++stats_.records_written;
+    stats_.bytes_written += stored->key().size() + stored->value().size();
+    RETURN_IF_ERROR(write_above(kMaxBatchBytes));
+  }
+  RETURN_IF_ERROR(stored->status());
+  return write_above(0);
+}
+
+Status Coalescer::ReadInline(std::string_view record_key, Changed* collection) {
+  if (collection->stored != Stored::kUnknown) return Status::Ok();
+  collection->stored = Stored::kNone;
+  ++stats_.base_reads;
+  const Status found = store_->Get(record_key, &scratch_);
+  if (found.code() == Code::kNotFound) return Status::Ok();
+  RETURN_IF_ERROR(found);
+  Meta meta;
+  std::string_view head;
+  std::optional<ValuePieces> pieces;
+  RETURN_IF_ERROR(ParseStoredMeta(scratch_, &meta, &head, &pieces));
+  if (meta.created != collection->generation) return Status::Ok();
+  const std::string_view elements = InlineElementsOf(scratch_);
+  if (elements.empty()) {
+    collection->stored = Stored::kSome;
+    return Status::Ok();
+  }
+  RETURN_IF_ERROR(ForEachChange(elements, [](const ElementChange&) { return Status::Ok(); }));
+  collection->elements.AddInFront(PendingElements::Part::CopyOf(elements, /*are_new=*/true));
+  return Status::Ok();
+}
+
+// ---- The batch
+
+void Coalescer::AddFinal(const storage::StoreChange& change) {
+  Pending& pending = records_.emplace_back();
+  pending.record_key = Keep(change.key);
+  pending.record = change.value;
+  pending.database = LoadFixed32BE(change.key.data() + 3);
+  pending.deleted = change.is_deletion;
+  memory_bytes_ += kRecordBytes + change.key.size();
+  whole_record_bytes_ += change.value.size();
+}
+
+Status Coalescer::WriteCollections(bool packs) {
+  ElementWriter writer(store_, packs, [this](storage::StoreChange change) {
+    if (change.key[0] == kRunRecords && !change.is_deletion) change.value = Keep(change.value);
+    AddFinal(change);
+  });
+  std::vector<std::pair<std::tuple<uint16_t, uint32_t, uint64_t>, uint32_t>> order(
+      std::from_range, collection_places_);
+  std::ranges::sort(order);
+  for (const uint32_t number : std::views::values(order)) {
+    Changed& collection = collections_[number - 1];
+    CountElements(collection, -1);
+    RETURN_IF_ERROR(collection.is_removed ? WriteGarbage(collection, &writer)
+                                          : WriteCollection(&collection, packs, &writer));
+  }
+  return Status::Ok();
+}
+
+Status Coalescer::WriteGarbage(const Changed& collection, ElementWriter* writer) {
+  if (collection.is_new) return Status::Ok();
+  if (!collection.has_expiries) {
+    ASSIGN_OR_RETURN(const bool has_records,
+                     writer->HasRecords(PrefixOf(kElementRecords[0], collection)));
+    if (!has_records) return Status::Ok();
+  }
+  ++stats_.removed;
+  std::string key;
+  AppendGarbageKey(&key, collection.slot, collection.database, collection.generation);
+  AddFinal({key, collection.has_expiries ? kGarbageWithExpiries : kGarbageValue});
+  return Status::Ok();
+}
+
+Status Coalescer::WriteCollection(Changed* collection, bool packs, ElementWriter* writer) {
+  CHECK_MSG(collection->place < records_.size(), "a collection without its meta record");
+  RETURN_IF_ERROR(ReadInline(records_[collection->place].record_key, collection));
+  collection->elements.Resolve(&outcome_);
+  for (const auto& [name, at_ms] : outcome_.expiries) {
+    if (at_ms == 0 && collection->is_new) continue;
+    const std::string key = PrefixOf('x', *collection).append(name);
+    AddFinal({key, at_ms == 0 ? "" : Keep(EncodeExpiry(at_ms)), /*is_deletion=*/at_ms == 0});
+  }
+  const bool has_records = collection->stored != Stored::kNone;
+  if (packs && !has_records && HasRuns(collection->type) && EncodeInline(outcome_, &scratch_)) {
+    PutInline(scratch_, &records_[collection->place]);
+    return Status::Ok();
+  }
+  return writer->Write({.prefix = PrefixOf(kElementRecords[0], *collection),
+                        .type = collection->type,
+                        .size = collection->size.value_or(0),
+                        .has_records = has_records},
+                       outcome_);
+}
+
+void Coalescer::PutInline(std::string_view elements, Pending* pending) {
+  CHECK(!pending->deleted);
+  whole_record_bytes_ += elements.size();
+  if (pending->merged != nullptr) {
+    pending->merged->inline_elements = elements;
+    return;
+  }
+  Meta meta;
+  std::string_view head;
+  CHECK(ParseMeta(pending->record, &meta, &head).ok());
+  inline_record_.clear();
+  AppendStoredMeta(&inline_record_, meta, head, elements);
+  pending->record = Keep(inline_record_);
 }
 
 }  // namespace holdfast::data

@@ -11,10 +11,8 @@
 namespace holdfast::data {
 namespace {
 
-// The kinds of records that belong to a slot and a database, in the order of their keys.
-constexpr std::string_view kKinds = "eglmx";
 // The kinds that take most of a store's bytes.
-constexpr std::string_view kLargeKinds = "emx";
+constexpr std::string_view kLargeKinds = "emrx";
 
 // A key before all records of this kind, slot and database, and behind all that come before those.
 std::string PlaceBegin(char kind, uint32_t slot, uint32_t database) {
@@ -66,7 +64,7 @@ DeadRecordCollector::DeadRecordCollector(uint16_t first_slot, uint16_t last_slot
     : first_slot_(first_slot),
       last_slot_(last_slot),
       live_(live),
-      position_(PlaceBegin(kKinds[0], first_slot, 0)) {
+      position_(PlaceBegin(kKindsOfDatabases[0], first_slot, 0)) {
   CHECK(first_slot <= last_slot);
 }
 
@@ -75,8 +73,8 @@ bool DeadRecordCollector::IsLive(uint32_t database) const {
 }
 
 bool DeadRecordCollector::NextKind() {
-  if (++kind_ == kKinds.size()) return false;
-  position_ = PlaceBegin(kKinds[kind_], first_slot_, 0);
+  if (++kind_ == kKindsOfDatabases.size()) return false;
+  position_ = PlaceBegin(kKindsOfDatabases[kind_], first_slot_, 0);
   return true;
 }
 
@@ -86,7 +84,7 @@ Result<bool> DeadRecordCollector::Step(storage::Store* store, size_t max_records
   const std::unique_ptr<storage::StoreIterator> records = store->NewHeadIterator();
   records->Seek(position_);
   for (size_t looked_at = 0; looked_at < max_records && !done_; ++looked_at) {
-    const char kind = kKinds[kind_];
+    const char kind = kKindsOfDatabases[kind_];
     if (!records->Valid() || records->key()[0] != kind) {
       RETURN_IF_ERROR(records->status());
       done_ = !NextKind();
@@ -115,8 +113,8 @@ Result<bool> DeadRecordCollector::Step(storage::Store* store, size_t max_records
   RETURN_IF_ERROR(records->status());
   // Expiries are the last records of a store, so that there may be nothing behind them.
   if (!done_) {
-    position_ =
-        records->Valid() ? std::string(records->key()) : PlaceBegin(kKinds[kind_], kSlots, 0);
+    position_ = records->Valid() ? std::string(records->key())
+                                 : PlaceBegin(kKindsOfDatabases[kind_], kSlots, 0);
   }
   if (batch.changes() > 0) RETURN_IF_ERROR(store->Write(batch, /*sync=*/false));
   deleted_ += batch.changes();
@@ -151,15 +149,12 @@ Result<bool> GarbageCollector::Step(storage::Store* store, size_t max_records) {
     // A database may have been flushed since the last step, and its garbage collected with it.
     if (garbage->key() != garbage_position_) element_position_.clear();
     garbage_position_ = garbage->key();
-    std::string prefix;
-    AppendElementPrefix(&prefix, slot, database, generation);
-    // Where the last step came to the expiry records, it had deleted all elements.
-    if (!element_position_.starts_with('x')) {
-      left = DeleteAll(elements.get(), prefix, left, &batch);
-    }
-    if (left > 0 && garbage->value() == kGarbageWithExpiries) {
-      prefix.clear();
-      AppendExpiryPrefix(&prefix, slot, database, generation);
+    std::string prefix = garbage_position_;
+    for (const char kind :
+         std::string_view(garbage->value() == kGarbageWithExpiries ? "erx" : "er")) {
+      // The last step has deleted all of the kinds before the one that it came to.
+      if (left == 0 || (!element_position_.empty() && kind < element_position_[0])) continue;
+      prefix[0] = kind;
       left = DeleteAll(elements.get(), prefix, left, &batch);
     }
     RETURN_IF_ERROR(elements->status());

@@ -67,7 +67,7 @@ class GarbageCollector {
                    storage::StoreBatch* batch);
 
   std::string garbage_position_ = "g";
-  // In the collection at garbage_position_, of an element or an expiry; empty: its beginning.
+  // In the collection at garbage_position_, of a single, run or expiry; empty: its beginning.
   std::string element_position_;
   uint64_t deleted_bytes_ = 0;
 };

@@ -15,8 +15,26 @@ namespace holdfast::data {
 DigestReader::DigestReader(std::shared_ptr<storage::Store> store)
     : store_(std::move(store)),
       keys_(store_->NewIterator()),
-      elements_(store_->NewIterator()),
+      others_(store_->NewIterator()),
+      element_records_(store_->NewIterator()),
+      elements_(element_records_.get(), std::string(kElementRecords)),
       digest_(kSlots / kDigestSlots) {}
+
+Status DigestReader::Advance(auto* records, Pace pace) {
+  constexpr uint64_t kPortionBytes = 256 << 10;
+  unpaced_bytes_ += records->key().size() + records->value().size();
+  records->Next();
+  return unpaced_bytes_ < kPortionBytes ? Status::Ok() : pace(std::exchange(unpaced_bytes_, 0));
+}
+
+Status DigestReader::AddRecords(auto* records, std::string_view prefix, Pace pace) {
+  uint64_t& sum = digest_.at(LoadFixed16BE(&prefix[1]) / kDigestSlots);
+  while (records->Valid() && records->key().starts_with(prefix)) {
+    sum += Hash64(records->key(), Hash64(records->value()));
+    RETURN_IF_ERROR(Advance(records, pace));
+  }
+  return records->status();
+}
 
 Result<Digest> DigestReader::Read(Pace pace) {
   // Their elements are read in the order of the store, which saves most seeks.
@@ -60,28 +78,37 @@ Status DigestReader::AddKey(uint16_t slot, uint32_t database, Pace pace) {
   digest_.at(slot / kDigestSlots) +=
       Hash64(keys_->key(), Hash64(std::string_view(head, PutMeta(head, meta)), hash.value()));
   if (!HasElements(meta.type)) return Status::Ok();
-  AppendElementPrefix(&prefixes_.emplace_back(), slot, database, meta.created);
   if (SomeExpire(meta.type, value)) {
     AppendExpiryPrefix(&prefixes_.emplace_back(), slot, database, meta.created);
   }
-  return Status::Ok();
+  std::string prefix;
+  AppendElementPrefix(&prefix, slot, database, meta.created);
+  const std::string_view inline_elements = InlineElementsOf(keys_->value());
+  if (inline_elements.empty()) {
+    prefixes_.push_back(std::move(prefix));
+    return Status::Ok();
+  }
+  ElementWalk elements(keys_.get(), prefix, inline_elements);
+  elements.Seek();
+  return AddRecords(&elements, prefix, pace);
 }
 
 Status DigestReader::AddElements(Pace pace) {
   std::ranges::sort(prefixes_);
   for (const std::string& prefix : prefixes_) {
-    const auto is_there = [&] {
-      return elements_->Valid() && elements_->key().starts_with(prefix);
+    const auto is_there = [&prefix](const auto& records) {
+      return records.Valid() && records.key().starts_with(prefix);
     };
-    if (!is_there()) elements_->Seek(prefix);
-    uint64_t& sum = digest_.at(LoadFixed16BE(&prefix[1]) / kDigestSlots);
-    while (is_there()) {
-      sum += Hash64(elements_->key(), Hash64(elements_->value()));
-      RETURN_IF_ERROR(Advance(elements_.get(), pace));
+    if (prefix.starts_with(kElementRecords)) {
+      if (!is_there(elements_)) elements_.Seek(prefix.substr(kElementRecords.size()));
+      RETURN_IF_ERROR(AddRecords(&elements_, prefix, pace));
+    } else {
+      if (!is_there(*others_)) others_->Seek(prefix);
+      RETURN_IF_ERROR(AddRecords(others_.get(), prefix, pace));
     }
   }
   prefixes_.clear();
-  return elements_->status();
+  return Status::Ok();
 }
 
 // As Hash64 of the whole value.
@@ -89,19 +116,13 @@ Result<uint64_t> DigestReader::HashPieces(const std::string& prefix, Pace pace) 
   const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state(XXH3_createState(),
                                                                        XXH3_freeState);
   CHECK(XXH3_64bits_reset(state.get()) == XXH_OK);
-  for (elements_->Seek(prefix); elements_->Valid() && elements_->key().starts_with(prefix);) {
-    const std::string_view piece = elements_->value();
+  for (others_->Seek(prefix); others_->Valid() && others_->key().starts_with(prefix);) {
+    const std::string_view piece = others_->value();
     CHECK(XXH3_64bits_update(state.get(), piece.data(), piece.size()) == XXH_OK);
-    RETURN_IF_ERROR(Advance(elements_.get(), pace));
+    RETURN_IF_ERROR(Advance(others_.get(), pace));
   }
+  RETURN_IF_ERROR(others_->status());
   return uint64_t{XXH3_64bits_digest(state.get())};
-}
-
-Status DigestReader::Advance(storage::StoreIterator* records, Pace pace) {
-  constexpr uint64_t kPortionBytes = 256 << 10;
-  unpaced_bytes_ += records->key().size() + records->value().size();
-  records->Next();
-  return unpaced_bytes_ < kPortionBytes ? Status::Ok() : pace(std::exchange(unpaced_bytes_, 0));
 }
 
 }  // namespace holdfast::data

@@ -1,8 +1,9 @@
 // The digest of a store's keys, which is the same for all copies of a partition at one entry.
 //
 // Sound stores differ in their records: in garbage, flushed databases, the pieces of large values,
-// and the blocks of receipts and of the past. So the digest covers the map of databases and each
-// live key with its meta data, whole value, elements and their expiry times, and nothing else.
+// the forms of elements, and the blocks of receipts and of the past. So the digest covers the map
+// of databases and each live key with its meta data, whole value, elements and their expiry times,
+// and nothing else.
 //
 // Blocks on the disk; one thread at a time.
 #pragma once
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "data/store/element_walk.h"
 #include "data/store/record.h"
 #include "storage/store/store.h"
 
@@ -38,11 +40,15 @@ class DigestReader {
   Status AddKey(uint16_t slot, uint32_t database, Pace pace);
   Status AddElements(Pace pace);
   Result<uint64_t> HashPieces(const std::string& prefix, Pace pace);
-  Status Advance(storage::StoreIterator* records, Pace pace);
+  // These take an iterator or a walk.
+  Status AddRecords(auto* records, std::string_view prefix, Pace pace);
+  Status Advance(auto* records, Pace pace);
 
   const std::shared_ptr<storage::Store> store_;
   const std::unique_ptr<storage::StoreIterator> keys_;
-  const std::unique_ptr<storage::StoreIterator> elements_;
+  const std::unique_ptr<storage::StoreIterator> others_;  // pieces and expiry records
+  const std::unique_ptr<storage::StoreIterator> element_records_;
+  ElementWalk elements_;
   std::vector<std::string> prefixes_;  // of the element records that are yet to be read
   uint64_t unpaced_bytes_ = 0;
   Digest digest_;

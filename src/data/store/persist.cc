@@ -7,6 +7,7 @@
 #include "data/history/past_record.h"
 #include "data/receipt_blocks.h"
 #include "data/store/coalescer.h"
+#include "data/store/element_walk.h"
 #include "data/store/list_items.h"
 #include "data/store/value_pieces.h"
 
@@ -279,24 +280,33 @@ Status ReadExpiries(storage::StoreIterator* records, const std::string& prefix,
   return records->status();
 }
 
-Status ReadList(storage::StoreIterator* records, const std::string& prefix, const ListRead& read,
-                StoredRecord* record) {
+Status ReadList(ElementWalk* items, const ListRead& read, StoredRecord* record) {
   auto list = std::make_unique<ListObject>();
-  RETURN_IF_ERROR(ReadListEnds(records, prefix, read, list.get()));
+  RETURN_IF_ERROR(ReadListEnds(items, read, list.get()));
   record->collection = std::move(list);
   return Status::Ok();
 }
 
-StoredRecord ReadMiddle(storage::Store* store, const std::string& key, const ListRead& read) {
+Status ReadMiddle(storage::Store* store, const ListRead& read, StoredRecord* record) {
   uint16_t slot;
   uint32_t database;
   std::string_view name;
-  CHECK(ParseMetaKey(key, &slot, &database, &name));
+  CHECK(ParseMetaKey(record->key, &slot, &database, &name));
+  const std::unique_ptr<storage::StoreIterator> records = store->NewIterator();
+  // The list may have been small when the store last got it.
+  std::string_view inline_elements;
+  records->Seek(record->key);
+  if (records->Valid() && records->key() == record->key) {
+    Meta meta;
+    std::string_view head;
+    std::optional<ValuePieces> pieces;
+    RETURN_IF_ERROR(ParseStoredMeta(records->value(), &meta, &head, &pieces));
+    if (meta.created == read.generation) inline_elements = InlineElementsOf(records->value());
+  }
   std::string prefix;
   AppendElementPrefix(&prefix, slot, database, read.generation);
-  StoredRecord record{key, std::nullopt, nullptr, {}};
-  record.status = ReadList(store->NewIterator().get(), prefix, read, &record);
-  return record;
+  ElementWalk items(records.get(), prefix, inline_elements);
+  return ReadList(&items, read, record);
 }
 
 // The elements of the collection whose meta record this is, or the whole record of a value in
@@ -337,18 +347,22 @@ Status ReadElements(storage::Store* store, const CollectionOptions& options, con
   collection->SetHead(head);
   std::string prefix;
   AppendElementPrefix(&prefix, slot, database, meta.created);
+  ElementWalk elements(records.get(), prefix, InlineElementsOf(*record->value));
+  std::string without_elements;
+  AppendStoredMeta(&without_elements, meta, head, {});
+  const size_t head_bytes = head.size();
+  record->value = std::move(without_elements);
+  head = std::string_view(*record->value).substr(record->value->size() - head_bytes);
   if (meta.type == ObjectType::kList && list.front < kAllItems) {
     ListRead ends = list;
     CHECK(DecodeCount(head, &ends.middle.count));
-    return ReadList(records.get(), prefix, ends, record);
+    return ReadList(&elements, ends, record);
   }
-  for (records->Seek(prefix); records->Valid() && records->key().starts_with(prefix);
-       records->Next()) {
-    const std::string_view element = records->key().substr(prefix.size());
-    RETURN_IF_ERROR(CheckElement(meta.type, element, records->value()));
-    collection->Put(element, records->value(), options);
+  for (elements.Seek(); elements.Valid(); elements.Next()) {
+    RETURN_IF_ERROR(CheckElement(meta.type, elements.name(), elements.value()));
+    collection->Put(elements.name(), elements.value(), options);
   }
-  RETURN_IF_ERROR(records->status());
+  RETURN_IF_ERROR(elements.status());
   if (SomeExpire(meta.type, head)) {
     prefix.clear();
     AppendExpiryPrefix(&prefix, slot, database, meta.created);
@@ -368,7 +382,8 @@ Status ReadRecords(storage::Store* store, const std::vector<std::string>& keys,
                    const ListRead& lists) {
   for (const std::string& key : keys) {
     if (lists.middle.count > 0) {
-      records->push_back(ReadMiddle(store, key, lists));
+      StoredRecord& middle = records->emplace_back(key);
+      middle.status = ReadMiddle(store, lists, &middle);
       continue;
     }
     StoredRecord record{key, std::string(), nullptr, {}};
@@ -396,9 +411,10 @@ Status DecodeStoreIdentity(std::string_view bytes, uint64_t* node_id, uint32_t* 
   ByteReader in(bytes);
   uint8_t format;
   if (!in.ReadByte(&format)) return Status::Corruption("store has an empty identity record");
-  if (format != kRecordFormat) {
+  if (format != kRecordFormat && format != kStoreFormat) {
     return Status::Unsupported("store is of format " + std::to_string(format) +
-                               "; this holdfast reads format " + std::to_string(kRecordFormat));
+                               "; this holdfast reads up to format " +
+                               std::to_string(kStoreFormat));
   }
   if (!in.ReadFixed64(node_id) || !in.ReadFixed32(partition) || !in.empty()) {
     return Status::Corruption("store has a damaged identity record");
@@ -450,15 +466,16 @@ namespace {
 // to find only few of them by their generations.
 Status LoadKeys(storage::Store* store, Keyspace* keyspace, LoadStats* loaded) {
   using Records = std::unique_ptr<storage::StoreIterator>;
-  const Records elements = store->NewIterator();
+  const Records element_records = store->NewIterator();
+  ElementWalk elements(element_records.get(), std::string(kElementRecords));
   const Records expiries = store->NewIterator();
-  elements->Seek(kElementRecords);
+  elements.Seek();
   expiries->Seek("x");
   const auto count = [loaded](std::string_view key, std::string_view value) {
     ++loaded->records;
     loaded->bytes += key.size() + value.size();
   };
-  const auto load = [&](const Records& records, const std::string& end, auto take) {
+  const auto load = [&](auto* records, const std::string& end, auto take) {
     for (; records->Valid() && records->key() < end; records->Next()) {
       count(records->key(), records->value());
       RETURN_IF_ERROR((keyspace->*take)(records->key(), records->value()));
@@ -466,8 +483,8 @@ Status LoadKeys(storage::Store* store, Keyspace* keyspace, LoadStats* loaded) {
     return records->status();
   };
   const auto finish = [&](const std::string& elements_end, const std::string& expiries_end) {
-    RETURN_IF_ERROR(load(elements, elements_end, &Keyspace::LoadElement));
-    RETURN_IF_ERROR(load(expiries, expiries_end, &Keyspace::LoadExpiry));
+    RETURN_IF_ERROR(load(&elements, elements_end, &Keyspace::LoadElement));
+    RETURN_IF_ERROR(load(expiries.get(), expiries_end, &Keyspace::LoadExpiry));
     return keyspace->FinishLoad();
   };
   std::string slot;  // as the keys of records have it

@@ -78,6 +78,8 @@ struct PersistJob {
   size_t table_bytes = 0;
   // Strings of several times this size are stored in pieces of it (value_pieces.h); 0: none are.
   size_t piece_bytes = 0;
+  // Elements may be stored inline and in runs, and 0.5.0 refuses the store from now on.
+  bool may_use_format_6 = false;
 };
 
 // Added to by each PersistEntries that succeeds.
@@ -157,7 +159,7 @@ Status DecodeApplied(std::string_view bytes, AppliedState* applied);
 //  - Corruption: a damaged identity record, or data without one.
 Status CheckOrWriteIdentity(storage::Store* store, uint64_t node_id, uint32_t partition);
 
-// The identity record's value: format(1) node id(u64 LE) partition(u32 LE).
+// The identity record's value: format(1, or kStoreFormat) node id(u64 LE) partition(u32 LE).
 std::string EncodeStoreIdentity(uint64_t node_id, uint32_t partition);
 Status DecodeStoreIdentity(std::string_view bytes, uint64_t* node_id, uint32_t* partition);
 

@@ -56,7 +56,6 @@ bool ParseMetaKey(std::string_view record_key, uint16_t* slot, uint32_t* databas
 namespace {
 
 // type slot database generation
-constexpr size_t kGenerationPrefix = kMetaKeyPrefix + 8;
 
 void AppendGeneration(std::string* out, char type, uint16_t slot, uint32_t database,
                       uint64_t generation) {
@@ -213,6 +212,17 @@ Status ParseMetaBehindFormat(std::string_view record, Meta* meta, std::string_vi
   return Status::Ok();
 }
 
+Status ParseInlineMeta(std::string_view record, Meta* meta, std::string_view* head,
+                       std::string_view* elements) {
+  RETURN_IF_ERROR(ParseMetaBehindFormat(record.substr(1), meta, head));
+  ByteReader in(*head);
+  if (!in.ReadLengthPrefixed(elements) || elements->empty() || !HasElements(meta->type)) {
+    return Status::Corruption("meta record with inline elements is damaged");
+  }
+  *head = in.rest();
+  return Status::Ok();
+}
+
 }  // namespace
 
 Status ParseMeta(std::string_view record, Meta* meta, std::string_view* value) {
@@ -234,9 +244,34 @@ void AppendMetaInPieces(std::string* out, const Meta& meta, const ValuePieces& p
   AppendFixed64(out, pieces.generation);
 }
 
+void AppendStoredMeta(std::string* out, const Meta& meta, std::string_view value,
+                      std::string_view elements) {
+  const size_t begin = out->size();
+  AppendMeta(out, meta);
+  if (!elements.empty()) {
+    CHECK(HasElements(meta.type));
+    (*out)[begin] = static_cast<char>(kInlineFormat);
+    AppendLengthPrefixed(out, elements);
+  }
+  out->append(value);
+}
+
+std::string_view InlineElementsOf(std::string_view record) {
+  if (!record.starts_with(static_cast<char>(kInlineFormat))) return {};
+  Meta meta;
+  std::string_view head;
+  std::string_view elements;
+  CHECK(ParseInlineMeta(record, &meta, &head, &elements).ok());
+  return elements;
+}
+
 Status ParseStoredMeta(std::string_view record, Meta* meta, std::string_view* value,
                        std::optional<ValuePieces>* pieces) {
   pieces->reset();
+  if (record.starts_with(static_cast<char>(kInlineFormat))) {
+    std::string_view elements;
+    return ParseInlineMeta(record, meta, value, &elements);
+  }
   if (!record.starts_with(static_cast<char>(kPiecesFormat))) return ParseMeta(record, meta, value);
   RETURN_IF_ERROR(ParseMetaBehindFormat(record.substr(1), meta, value));
   ByteReader in(*value);

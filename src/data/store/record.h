@@ -5,6 +5,8 @@
 //                         [expire-at ms(varint)] [fence(varint)] value-bytes
 //   element record key    'e' slot(u16 BE) database(u32 BE) generation(u64 BE) element-bytes
 //                  value  value-bytes
+//   run record     key    'r' slot(u16 BE) database(u32 BE) generation(u64 BE) its last element
+//                  value  elements
 //   expiry record  key    'x' slot(u16 BE) database(u32 BE) generation(u64 BE) element-bytes
 //                  value  expire-at ms(u64 LE)
 //   garbage record key    'g' slot(u16 BE) database(u32 BE) generation(u64 BE)
@@ -21,10 +23,20 @@
 // expire-at, 16 = blessed, 32 = the session's slot (varint) follows the session
 // (data/session_keys.h), 64 = Meta::in_history. 0.2.0 can't read the last three.
 //
-// The value-bytes of a collection are its head (Collection::Head). Its elements have records of
-// their own, found by its generation: its created revision, which no other key of the same slot
-// ever has. The key's name isn't repeated in each of them. When a collection is deleted, a garbage
-// record says that the elements of this generation are to be collected.
+// The value-bytes of a collection are its head (Collection::Head). Its elements are found by its
+// generation: its created revision, which no other key of the same slot ever has. The key's name
+// isn't repeated in each of them. They are stored in three forms:
+//
+//   inline   all of them, in the meta record. That has format 3 then, and instead of the
+//   value-bytes
+//            length elements head
+//   run      neighbours in the order of their names. The runs of a collection don't overlap
+//   single   an element record. It takes the place of the same element in a run
+//
+// `elements` are puts as ElementChanges has them, in the order of their names. Only
+// element_writer.h and element_walk.h know which form an element has. 0.5.0 has only singles. When
+// a collection with runs or singles is deleted, a garbage record says that its generation is to be
+// collected.
 //
 // An element that expires by itself, as fields of a hash and members of a set may, has an expiry
 // record beside its own. The head says whether there are any.
@@ -56,6 +68,8 @@ namespace holdfast::data {
 
 inline constexpr uint8_t kRecordFormat = 1;
 inline constexpr uint8_t kPiecesFormat = 2;     // of the meta record of a string in pieces
+inline constexpr uint8_t kInlineFormat = 3;     // of the meta record of a collection in one record
+inline constexpr uint8_t kStoreFormat = 6;      // of the identity of a store that 0.5.0 can't read
 inline constexpr uint8_t kInMemoryFormat = 2;   // of a DatabaseMap with databases in memory
 inline constexpr uint8_t kHistoriesFormat = 3;  // of a DatabaseMap with histories
 inline constexpr uint8_t kIndexesFormat = 4;    // of a DatabaseMap with search indexes
@@ -94,6 +108,11 @@ using Generation = std::pair<uint16_t, uint64_t>;
 
 // What the keys of all element records begin with.
 inline constexpr std::string_view kElementRecords = "e";
+inline constexpr char kRunRecords = 'r';
+// The kinds of records whose keys go on with slot and database, in their order.
+inline constexpr std::string_view kKindsOfDatabases = "eglmrx";
+// The size of kind, slot, database and generation.
+inline constexpr size_t kGenerationPrefix = kMetaKeyPrefix + sizeof(uint64_t);
 
 // Names of the system records of a partition.
 inline constexpr std::string_view kAppliedRecord = "sapplied";      // AppliedState
@@ -149,7 +168,7 @@ void AppendMeta(std::string* out, const Meta& meta);
 inline constexpr size_t kMostMetaBytes = 11 + 5 * kMostVarintBytes;
 char* PutMeta(char* at, const Meta& meta);
 // Reads what AppendMeta wrote; `*value` is the rest. Corruption (damage) or Unsupported (newer, or
-// a value in pieces, which only stores have).
+// a value in pieces or inline elements, which only stores have).
 Status ParseMeta(std::string_view record, Meta* meta, std::string_view* value);
 
 // Where the value of a large string is.
@@ -160,10 +179,16 @@ struct ValuePieces {
 };
 // The whole meta record of a string in pieces.
 void AppendMetaInPieces(std::string* out, const Meta& meta, const ValuePieces& pieces);
+// The whole meta record of a collection with these inline elements, or of any other key without
+// them.
+void AppendStoredMeta(std::string* out, const Meta& meta, std::string_view value,
+                      std::string_view elements);
 // A meta record as a store has it: ParseMeta, unless the value is in pieces; then `*value` is
 // empty, and `*pieces` has a value.
 Status ParseStoredMeta(std::string_view record, Meta* meta, std::string_view* value,
                        std::optional<ValuePieces>* pieces);
+// Empty without any. REQUIRES: ParseStoredMeta is OK.
+std::string_view InlineElementsOf(std::string_view record);
 // What of a large record stays in LevelDB (storage::ValueFileOptions): the meta of a key, which may
 // change by itself, and nothing of an element. Nullopt: all of it.
 std::optional<size_t> HeadBytesOfRecord(std::string_view record_key, std::string_view record);

@@ -1,4 +1,4 @@
-// The records of a stream, whose elements are of six kinds. This header owns their format.
+// The elements of a stream, which are of six kinds. This header owns their format.
 //
 //   kind         element                              value
 //   0, entry     id(ms u64 BE, seq u64 BE)            {length field length value} …

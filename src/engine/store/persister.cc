@@ -166,6 +166,7 @@ void Persister::WriteJob(Slot* slot, data::PersistJob due) {
             "a held store is written up to another entry than its holder has named");
   auto job = std::make_shared<data::PersistJob>(std::move(due));
   job->piece_bytes = data::kPieceBytes;
+  job->may_use_format_6 = core_->AllRead(kProtocolWithFormat6);
   SizeBatches(*slot, job.get());
   slot->changed_bytes = slot->partition->values().TakeChangedBytes();
   slot->writing = true;

@@ -56,8 +56,8 @@ ColdValue ColdValues::Lacking(const data::Database& database, const data::Object
   ColdValue value = ColdValueOf(database, object);
   if (object.type() != data::ObjectType::kList) return value;
   if (host_->config().resident_memory_bytes != 0) value.ends = EndsNeededFor(used_ends);
-  value.list =
-      object.cold() ? ReadOfEnds(value.ends) : data::ListOf(object)->MissingEnds(value.ends);
+  value.list = object.cold() ? ReadOfEnds(value.ends)
+                             : data::ListOf(object)->runs()->MissingEnds(value.ends);
   value.list.least_bytes = list_end_bytes_;
   value.list.generation = object.created();
   return value;
@@ -210,7 +210,8 @@ void ColdValues::Fill(const ColdValue& value, data::StoredRecord* record) {
   Status status = record->status;
   if (status.ok() && is_middle) {
     keyspace.ChangeMiddle(database, object, [object, record] {
-      data::ListOf(*object)->FillMiddle(static_cast<data::ListObject&&>(*record->collection));
+      auto& items = static_cast<data::ListObject&>(*record->collection);
+      data::ListOf(*object)->runs()->FillMiddle(std::move(items.MakeRuns()));
     });
   } else if (status.ok()) {
     status = keyspace.Fill(value.record_key, value.created,

@@ -117,7 +117,8 @@ uint64_t ColdValues::DropMiddle(const std::string& record_key) {
   constexpr uint64_t kLeastItems = 2;  // enough for a pop
   data::Database* database;
   data::Object* const object = partition_->keyspace().FindRecord(record_key, &database);
-  data::ListObject* const list = object == nullptr ? nullptr : data::ListOf(*object);
+  const data::ListObject* const whole = object == nullptr ? nullptr : data::ListOf(*object);
+  data::ListRuns* const list = whole == nullptr ? nullptr : whole->runs();
   // The items of a list that was renamed or copied are older than their records.
   if (list == nullptr || database->in_memory || object->created() > StoredUpTo()) return 0;
   const uint64_t items = std::max(kLeastItems, EndsInUse(record_key, *object));

@@ -57,9 +57,14 @@ uint64_t EndsChangedBy(const data::Effect& effect, const data::Object& object) {
   const data::ListMiddle* const middle = data::MiddleOf(object);
   uint64_t changes = 0;
   (void)data::ForEachChange(effect.changes, [&](const data::ElementChange& change) {
-    int64_t position;
-    changes += middle != nullptr && data::ListObject::DecodePosition(change.element, &position) &&
-               middle->Has(position);
+    const std::string_view last_element = change.trimmed > 0 ? change.value : change.element;
+    int64_t first;
+    int64_t last;
+    if (middle != nullptr && data::ListObject::DecodePosition(change.element, &first) &&
+        data::ListObject::DecodePosition(last_element, &last) && first <= middle->last &&
+        last >= middle->first) {
+      changes += std::max<uint64_t>(change.trimmed, 1);
+    }
     return Status::Ok();
   });
   // Enough if they are pops. Otherwise it is asked again, and doubles what memory has each time.

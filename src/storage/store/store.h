@@ -201,8 +201,6 @@ struct ValueFileOptions {
   // So many bytes of large records stay in the tables of a store that has no value files yet.
   uint64_t bytes_before_begin = uint64_t{4} << 20;
   uint64_t file_bytes = uint64_t{16} << 20;  // a file that has reached this gets no more
-  // A record that 0.5.0 reads first. Beside value files it begins with the byte 6 there.
-  std::string guard_key = {};
 };
 
 struct LevelStoreOptions {

@@ -40,7 +40,7 @@ inline constexpr std::string_view kValueFileSuffix = ".values";
 inline constexpr std::string_view kValueRecords("\0values", 7);
 
 struct ValuePlace {
-  uint64_t file = 0;  // 0: the record has no body
+  uint64_t file = 0;
   uint64_t offset = 0;
   uint64_t bytes = 0;
   uint32_t checksum = 0;       // of these

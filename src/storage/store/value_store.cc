@@ -193,7 +193,7 @@ Result<std::shared_ptr<const RandomAccessFile>> ValueStore::ReaderOf(uint64_t nu
 Status ValueStore::Resolve(std::string_view stub_bytes, bool reads_body, std::string* value) {
   ASSIGN_OR_RETURN(const ValueStub stub, DecodeStub(stub_bytes));
   value->assign(stub.head);
-  if (!reads_body || stub.place.file == 0) return Status::Ok();
+  if (!reads_body) return Status::Ok();
   const auto reader = ReaderOf(stub.place.file);
   return Report(stub.place.file,
                 reader.ok() ? ReadBody(*reader.value(), stub.place, value) : reader.status());
@@ -210,10 +210,9 @@ Status ValueStore::Get(std::string_view key, std::string* value) {
 Status ValueStore::GetHead(std::string_view key, std::string* head, bool* has_body) {
   RETURN_IF_ERROR(status());
   RETURN_IF_ERROR(tables_->Get(key, head));
-  *has_body = false;
-  if (!IsStub(*head)) return Status::Ok();
+  *has_body = IsStub(*head);
+  if (!*has_body) return Status::Ok();
   ASSIGN_OR_RETURN(const ValueStub stub, DecodeStub(*head));
-  *has_body = stub.place.file != 0;
   head->erase(0, head->size() - stub.head.size());
   return Status::Ok();
 }
@@ -275,17 +274,7 @@ bool ValueStore::HasBodies(const StoreBatch& batch, std::span<const StoreChange>
   return bytes_before_begin_ >= options().bytes_before_begin;
 }
 
-Status ValueStore::AddGuard(StoreBatch* batch) {
-  if (options().guard_key.empty()) return Status::Ok();
-  std::string guard;
-  const Status found = tables_->Get(options().guard_key, &guard);
-  if (!found.ok()) return found.code() == Code::kNotFound ? Status::Ok() : found;
-  if (!IsStub(guard)) batch->Put(options().guard_key, EncodeStub(mark_, {{}, guard}));
-  return Status::Ok();
-}
-
 Result<ValueSegment> ValueStore::BeginSegment(StoreBatch* batch) {
-  RETURN_IF_ERROR(AddGuard(batch));
   if (!has_begun_.exchange(true)) batch->Put(kValueRecords, mark_);
   if (growing_ == nullptr) {
     const uint64_t number = ++last_number_;

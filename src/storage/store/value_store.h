@@ -122,7 +122,6 @@ class ValueStore final : public Store {
   // EndSegment has to follow. Both add to the batch that gets the stubs.
   Result<ValueSegment> BeginSegment(StoreBatch* batch);
   Status EndSegment(ValueSegment* segment, StoreBatch* batch);
-  Status AddGuard(StoreBatch* batch);
   // Samples the body, which was just added to the segment.
   std::string StubFor(std::string_view key, const ValueStub& stub);
   // Nullopt: the record stays whole.

@@ -85,6 +85,13 @@ void StreamChange::DropEntry(StreamId id) {
   --head_.entries;
 }
 
+void StreamChange::TrimEntry(StreamId id) {
+  if (trimmed_ == 0 && !ctx_.MayTrim()) return DropEntry(id);
+  if (trimmed_++ == 0) first_trimmed_ = id;
+  last_trimmed_ = id;
+  --head_.entries;
+}
+
 StreamId StreamChange::ReadByAll() const {
   StreamId read = StreamId::Max();
   if (stream_ == nullptr) return read;
@@ -221,6 +228,11 @@ void StreamChange::PutRequest(std::string_view name, std::optional<StreamId> id)
 }
 
 void StreamChange::Emit(std::string_view event, bool keep_revision) {
+  if (trimmed_ > 0) {
+    changes_.Trim(/*is_back=*/false,
+                  data::EncodeStreamElement({StreamKind::kEntry, first_trimmed_}),
+                  data::EncodeStreamElement({StreamKind::kEntry, last_trimmed_}), trimmed_);
+  }
   if (!changed_ && changes_.empty()) return;
   ctx_.Change(key_, data::ObjectType::kStream, changes_, data::EncodeStreamHead(head_),
               /*made=*/nullptr, keep_revision);

@@ -50,6 +50,8 @@ class StreamChange {
   bool DeleteEntry(data::StreamId id);
   // The same for an entry that is there, perhaps added by this change, and isn't deleted yet.
   void DropEntry(data::StreamId id);
+  // The same for the first entry that is left. REQUIRES: no entry is deleted in another way.
+  void TrimEntry(data::StreamId id);
 
   // The last id up to which all groups have read.
   data::StreamId ReadByAll() const;
@@ -101,6 +103,9 @@ class StreamChange {
   data::StreamHead head_;
   bool changed_ = false;
   data::ElementChanges changes_;
+  uint64_t trimmed_ = 0;  // entries, which changes_ lacks until Emit
+  data::StreamId first_trimmed_;
+  data::StreamId last_trimmed_;
   std::set<data::StreamId> deleted_entries_;
   std::set<data::StreamId> deleted_references_;
   std::map<data::StreamId, std::optional<Pending>> pending_;  // changed ones; nullopt: deleted

@@ -209,7 +209,7 @@ int64_t Trim(const StreamTrim& trim, const NodesToBe& nodes, StreamChange* chang
       if (deleted == 0) looked_at = id;
       if (only_acked && change->IsReferenced(id)) return has_kept = true;
       if (trim.references == StreamReferences::kDelete) change->DeleteReferences(id);
-      change->DropEntry(id);
+      only_acked ? change->DropEntry(id) : change->TrimEntry(id);
       // A hole, as XDEL makes them.
       if (has_kept && change->head().max_deleted < id) change->SetMaxDeleted(id);
       --length;

@@ -34,6 +34,7 @@ class Forgetful {
   void Persist() {
     PersistStats stats;
     job_.piece_bytes = rng_.Chance(1, 2) ? 100 : 0;
+    job_.may_use_format_6 = job_.applied_index % 5 != 0;
     REQUIRE(PersistEntries(store_.get(), job_, false, &stats).ok());
     job_.payloads.clear();
     stored_ = std::max(stored_, stats.max_revision);

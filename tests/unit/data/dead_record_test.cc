@@ -236,6 +236,7 @@ TEST_CASE("a compactor stops at the first error") {
   StoreCompactor compactor(4000, 9000);
   CHECK(!compactor.Step(&store, 1000).value());  // elements
   CHECK(!compactor.Step(&store, 1000).value());  // keys
+  CHECK(!compactor.Step(&store, 1000).value());  // runs
   CHECK(compactor.Step(&store, 1000).value());   // when elements expire
   StoreCompactor failing(4000, 9000);
   store.fail_compactions = true;

@@ -75,6 +75,7 @@ TEST_CASE("P30 folded entries, written as tables or not, leave the state of thei
       stored = least + rng->Below(index - least + 1);
       PersistJob job = TakeUpTo(&pending, {stored, 1});
       job.piece_bytes = seed % 3 == 0 ? 100 : 0;
+      job.may_use_format_6 = (seed + index / 40) % 4 != 0;
       job.table_bytes = rng->Below(2);
       job.batch_bytes = rng->Chance(1, 4) ? 3000 : kMaxBatchBytes;
       REQUIRE(PersistEntries(store.get(), job, /*sync=*/true, nullptr).ok());

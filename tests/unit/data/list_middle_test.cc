@@ -24,8 +24,7 @@ struct StoredQueue {
   }
   // An empty value deletes the item.
   void Change(int64_t position, const std::string& value) {
-    Effect effect = PutOf("q", "", ++revision);
-    if (model.empty()) created = revision;
+    if (model.empty()) created = revision + 1;
     ElementChanges changes;
     if (value.empty()) {
       changes.Delete(ListObject::EncodePosition(position));
@@ -33,6 +32,19 @@ struct StoredQueue {
     } else {
       changes.Put(ListObject::EncodePosition(position), model[position] = value);
     }
+    Emit(changes);
+  }
+  void TrimEnd(bool is_back, int64_t count) {
+    const auto first = is_back ? std::prev(model.end(), count) : model.begin();
+    const auto end = std::next(first, count);
+    ElementChanges changes;
+    changes.Trim(is_back, ListObject::EncodePosition(first->first),
+                 ListObject::EncodePosition(std::prev(end)->first), count);
+    model.erase(first, end);
+    Emit(changes);
+  }
+  void Emit(const ElementChanges& changes) {
+    Effect effect = PutOf("q", "", ++revision);
     const std::string head = EncodeCount(model.size());
     effect.kind = model.empty() ? EffectKind::kRemove : EffectKind::kElements;
     effect.meta.type = ObjectType::kList;
@@ -45,6 +57,7 @@ struct StoredQueue {
   }
   // Returns the number of changes of element and garbage records.
   int64_t Flush() {
+    job.may_use_format_6 = uses_format_6;
     REQUIRE(PersistEntries(&store, std::exchange(job, {}), false, nullptr).ok());
     stored = revision;
     return std::ranges::count_if(store.last_batch, [](const auto& one) { return one.first < "h"; });
@@ -53,17 +66,18 @@ struct StoredQueue {
   ListObject* list() const { return ListOf(*object()); }
   void Trim() const {
     keyspace->ChangeMiddle(keyspace->Logical(0), object(),
-                           [this] { list()->DropMiddle(stored, 2, 1); });
+                           [this] { list()->MakeRuns().DropMiddle(stored, 2, 1); });
   }
   Status Load(uint64_t ends) {
     if (list()->HasEnds(ends)) return Status::Ok();
-    ListRead read = list()->MissingEnds(ends);
+    ListRead read = list()->runs()->MissingEnds(ends);
     read.generation = created;
     std::vector<StoredRecord> records;
     RETURN_IF_ERROR(ReadRecords(&store, {RecordKey("q")}, {}, &records, read));
     RETURN_IF_ERROR(records[0].status);
     keyspace->ChangeMiddle(keyspace->Logical(0), object(), [&] {
-      list()->FillMiddle(static_cast<ListObject&&>(*records[0].collection));
+      auto& items = static_cast<ListObject&>(*records[0].collection);
+      list()->runs()->FillMiddle(std::move(items.MakeRuns()));
     });
     return Status::Ok();
   }
@@ -80,6 +94,7 @@ struct StoredQueue {
   std::unique_ptr<Keyspace> keyspace;
   std::map<int64_t, std::string> model;
   PersistJob job;
+  bool uses_format_6 = false;
   uint64_t revision = 0;
   uint64_t created = 0;
   uint64_t stored = 0;
@@ -92,6 +107,7 @@ TEST_CASE("the middle of a list leaves memory and comes back, whatever changes")
     CAPTURE(seed);
     Rng rng(seed);
     StoredQueue queue;
+    queue.uses_format_6 = seed % 3 != 0;
     const auto value = [&] {
       return std::to_string(rng.Next()) + std::string(rng.Below(seed * 200), 'v');
     };
@@ -125,6 +141,36 @@ TEST_CASE("the middle of a list leaves memory and comes back, whatever changes")
     }
   }
   CHECK(with_middle > 3000);
+}
+
+TEST_CASE("a follower's middle is trimmed, in part or whole, and read from runs or inline items") {
+  constexpr int64_t kGap = ListObject::kGap;
+  int with_middle = 0;
+  for (uint64_t seed = 1; seed <= 200; ++seed) {
+    CAPTURE(seed);
+    Rng rng(seed);
+    StoredQueue queue;
+    queue.uses_format_6 = true;
+    const int64_t step = seed % 4 == 0 ? kGap / 2 : kGap;
+    const int64_t stored_items = seed % 2 == 0 ? 800 : 128;
+    for (int64_t i = 0; i < stored_items; ++i) queue.Change(i * step, std::to_string(i));
+    queue.Flush();
+    for (int64_t i = 1; i < 130; ++i) queue.Change(-i * kGap, "front");
+    for (int64_t i = 0; i < 130; ++i) queue.Change((stored_items + i) * kGap, "back");
+    queue.Trim();
+    with_middle += queue.list()->middle() != nullptr;
+    for (int trims = seed % 3; trims > 0 && queue.model.size() > 1; --trims) {
+      queue.TrimEnd(rng.Chance(1, 2), static_cast<int64_t>(1 + rng.Below(queue.model.size() - 1)));
+      queue.Change(queue.model.begin()->first - kGap, "again");
+      REQUIRE(queue.list()->size() == queue.model.size());
+    }
+    if (seed % 3 != 0) queue.Flush();
+    REQUIRE(queue.Load(1 + rng.Below(300)).ok());
+    REQUIRE(queue.Load(kAllItems).ok());
+    queue.CheckEnd(queue.model.begin(), false, kAllItems);
+    REQUIRE(queue.keyspace->ColdBytes() == 0);
+  }
+  CHECK(with_middle >= 100);
 }
 
 TEST_CASE("a middle follows the pops of a leader, and a missing item is corruption") {

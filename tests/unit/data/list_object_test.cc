@@ -91,6 +91,29 @@ TEST_CASE("a list behaves like a map of positions, however items come and go") {
   }
 }
 
+TEST_CASE("a short list takes one allocation, at any positions") {
+  constexpr int64_t kGap = ListObject::kGap;
+  constexpr int64_t kPositions[] = {INT64_MIN, INT64_MIN + kGap, -kGap - 1, -kGap,    -1, 0,
+                                    1,         kGap / 2,         kGap,      INT64_MAX};
+  Rng rng(1);
+  ListObject list;
+  ListModel model;
+  for (int step = 0; step < 1000; ++step) {
+    const int64_t position = kPositions[rng.Below(std::size(kPositions))];
+    const std::string element = ListObject::EncodePosition(position);
+    if (rng.Chance(1, 3)) {
+      REQUIRE(list.Delete(element) == (model.erase(position) == 1));
+    } else {
+      list.Put(element, model[position] = std::string(rng.Below(50), 'v'), {});
+    }
+    Compare(list, model, &rng);
+  }
+  CHECK(list.runs() == nullptr);
+  ListObject one;
+  one.Put(ListObject::EncodePosition(0), std::string(24, 'v'), {});
+  CHECK(one.MemoryBytes() == 48);
+}
+
 // Applies the changes; how many items they write.
 size_t Apply(const ElementChanges& changes, ListObject* list) {
   size_t written = 0;

@@ -69,10 +69,11 @@ TEST_CASE("P30 whatever the chunks, the store holds the state as of its applied 
       job.applied_index = index;
       job.applied_term = 1 + index / 50;
       job.piece_bytes = in_pieces ? kSmallPieces : 0;
-      const int writes = store.writes + copies;  // whose elements go ahead
+      const int writes = store.writes;
       all_copies += copies;
       REQUIRE(PersistEntries(&store, job, jobs % 2 == 0, &stats).ok());
-      REQUIRE((in_pieces ? store.writes > writes : store.writes == writes + 1));
+      // The stored elements of a copy go ahead, and so do their expiry records.
+      REQUIRE((store.writes > writes && (in_pieces || store.writes <= writes + 2 * copies + 1)));
       REQUIRE(store.last_sync == (jobs % 2 == 0));
       Contents batch;
       for (const auto& change : store.last_batch) {
@@ -169,6 +170,7 @@ TEST_CASE("P30 after a crash, the log above the applied index brings the state b
                           log.begin() + static_cast<ptrdiff_t>(job.applied_index));
       const bool sync = rng->Chance(1, 4);
       job.piece_bytes = seed % 2 == 0 ? kSmallPieces : 0;
+      job.may_use_format_6 = seed % 3 != 0;
       REQUIRE(PersistEntries(&store, job, sync, nullptr).ok());
       persisted = job.applied_index;
       if (sync) synced = persisted;
@@ -455,7 +457,7 @@ TEST_CASE("P14 a store belongs to one node and partition") {
   batch.Put(kIdentityRecord, "\x02");
   REQUIRE(store.Write(batch, false).ok());
   CHECK(CheckOrWriteIdentity(&store, 11, 3).message() ==
-        "store is of format 2; this holdfast reads format 1");
+        "store is of format 2; this holdfast reads up to format 6");
 
   WatchedStore nameless;
   REQUIRE(PersistEntries(&nameless, JobOf(1, {PutOf("k", "v", 1)}), false, nullptr).ok());

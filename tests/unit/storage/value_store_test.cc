@@ -104,8 +104,7 @@ LevelStoreOptions SmallValueFiles() {
                        std::string_view) { return std::optional(kTestHeadBytes); },
       .least_bytes = 100,
       .bytes_before_begin = 0,
-      .file_bytes = 8000,
-      .guard_key = "guard"};
+      .file_bytes = 8000};
   return options;
 }
 
@@ -325,15 +324,12 @@ TEST_CASE("a walk backwards, and one over heads, see no record of a value file")
   CHECK(ReadAllValues(store->NewHeadIterator().get()).value() == model);
 }
 
-TEST_CASE("value files begin when they are allowed and worth it, and then guard the store") {
+TEST_CASE("value files begin when they are allowed and worth it") {
   ValueRig rig;
   rig.may_begin = false;
   rig.options.value_files.bytes_before_begin = 2000;
   auto store = rig.Open().value();
-  StoreBatch batch;
-  batch.Put("guard", "\x01");
-  REQUIRE(store->Write(batch, /*sync=*/false).ok());
-  ValueModel model{{"guard", "\x01"}};
+  ValueModel model;
   PutValues(store.get(), 0, 10, &model);
   rig.may_begin = true;
   PutValues(store.get(), 10, 13, &model);
@@ -341,10 +337,6 @@ TEST_CASE("value files begin when they are allowed and worth it, and then guard 
   PutValues(store.get(), 13, 14, &model);
   CHECK(rig.fs.AllFiles().size() == 1);
   CHECK(ReadAllValues(store->NewIterator().get()).value() == model);
-  store = nullptr;
-  std::string guard;
-  REQUIRE(rig.disk.Open("/s").value()->Get("guard", &guard).ok());
-  CHECK(guard[0] == 6);
 }
 
 TEST_CASE("P51 each bad byte of a value file is found, and no reader gets it") {

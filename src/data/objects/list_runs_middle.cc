@@ -4,14 +4,16 @@
 #include <utility>
 
 #include "base/check.h"
-#include "data/objects/list_object.h"
+#include "data/objects/list_runs.h"
 
 namespace holdfast::data {
 
-void ListObject::SetHead(std::string_view head) {
-  if (gap_ == nullptr) return;
-  uint64_t count;
-  CHECK(DecodeCount(head, &count));
+void ListRuns::SetRevisionOfAll(uint64_t revision) {
+  for (const std::unique_ptr<Run>& run : runs_) run->revision = revision;
+}
+
+void ListRuns::SetSize(uint64_t count) {
+  CHECK(gap_ != nullptr);
   if (count <= size_) return gap_.reset();
   ListMiddle& middle = gap_->middle;
   if (count == size()) return;
@@ -20,23 +22,23 @@ void ListObject::SetHead(std::string_view head) {
 }
 
 // So that a later read doesn't begin among deleted records.
-void ListObject::NarrowMiddle(int64_t deleted) {
+void ListRuns::NarrowMiddle(int64_t first, int64_t last) {
   ListMiddle& middle = gap_->middle;
-  if (!middle.is_regular || middle.first == middle.last) return;
-  if (deleted == middle.first) {
-    middle.first += kGap;
-  } else if (deleted == middle.last) {
-    middle.last -= kGap;
+  if (!middle.is_regular) return;
+  if (first <= middle.first && middle.Has(last) && last < middle.last) {
+    middle.first = last + kGap;
+  } else if (last >= middle.last && middle.Has(first) && first > middle.first) {
+    middle.last = first - kGap;
   }
 }
 
-ListRead ListObject::MissingEnds(uint64_t items) const {
+ListRead ListRuns::MissingEnds(uint64_t items) const {
   return {.front = items - std::min(items, gap_->before),
           .back = items - std::min(items, size_ - gap_->before),
           .middle = gap_->middle};
 }
 
-size_t ListObject::DropMiddle(uint64_t stored_revision, uint64_t end_items, size_t end_bytes) {
+size_t ListRuns::DropMiddle(uint64_t stored_revision, uint64_t end_items, size_t end_bytes) {
   constexpr size_t kMostRuns = 2000;
   if (end_items >= size_) return 0;
   // The position of the last run that stays at an end; `none` if there is no run.
@@ -79,10 +81,8 @@ size_t ListObject::DropMiddle(uint64_t stored_revision, uint64_t end_items, size
   return dropped;
 }
 
-void ListObject::PutCold(std::string_view element, size_t value_bytes) {
+void ListRuns::PutCold(int64_t position, size_t value_bytes) {
   constexpr size_t kVarintBytes = 2;
-  int64_t position;
-  CHECK(DecodePosition(element, &position));
   if (gap_ == nullptr) SetMiddle({.first = position, .is_regular = true}, size_);
   ListMiddle& middle = gap_->middle;
   middle.last = position;
@@ -91,12 +91,12 @@ void ListObject::PutCold(std::string_view element, size_t value_bytes) {
   middle.is_regular &= position % kGap == 0;
 }
 
-void ListObject::SetMiddle(const ListMiddle& middle, uint64_t front) {
+void ListRuns::SetMiddle(const ListMiddle& middle, uint64_t front) {
   CHECK(gap_ == nullptr);
   gap_ = std::make_unique<Gap>(Gap{middle, front});
 }
 
-void ListObject::FillMiddle(ListObject&& items) {
+void ListRuns::FillMiddle(ListRuns&& items) {
   CHECK(gap_ != nullptr && items.size() == gap_->middle.count);
   if (items.gap_ != nullptr) items.gap_->before += gap_->before;
   gap_ = std::move(items.gap_);
