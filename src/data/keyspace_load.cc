@@ -51,7 +51,7 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
     if (cold) ++cooled_values_;
     Loading& loading = loading_[{effect.slot, effect.database, effect.meta.created}];
     loading = {database, object, std::string(effect.value)};
-    return ForEachChange(InlineElementsOf(record_value), [&](const ElementChange& element) {
+    return ForEachChange(FormsOf(record_value).inline_elements, [&](const ElementChange& element) {
       return LoadInto(&loading, element.element, element.value);
     });
   }

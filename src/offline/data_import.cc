@@ -78,6 +78,8 @@ Status DataImport::PutElements(const data::ElementChanges& elements) {
   CHECK(collection_.kind == data::EffectKind::kElements);
   data::Effect effect = collection_;
   effect.changes = elements.bytes();
+  // As any effect that keeps the revision, or the store would take it for the collection's first.
+  effect.meta.raw = true;
   Part& part = parts_[node_->StoreOf(effect.slot)];
   data::AppendEffect(&part.chunk.effects, effect);
   return HandOver(&part, /*last=*/false);

@@ -202,7 +202,7 @@ class Mover {
       if (pieces.has_value()) {
         data::AppendMetaInPieces(&changed, meta, *pieces);
       } else {
-        data::AppendStoredMeta(&changed, meta, value, data::InlineElementsOf(record));
+        data::AppendStoredMeta(&changed, meta, value, data::FormsOf(record));
       }
     }
     ++restored_->keys;

@@ -186,8 +186,7 @@ Status RdbWriter::AppendKey(const Part& part, std::string* out) {
     CHECK(DecodeCount(head, &list_.size));
     std::string prefix;
     AppendElementPrefix(&prefix, slot, physical, meta.created);
-    list_.items =
-        std::make_unique<ElementWalk>(list_.records.get(), prefix, InlineElementsOf(record));
+    list_.items = std::make_unique<ElementWalk>(list_.records.get(), prefix, FormsOf(record));
     losses_ |= LossesOf(meta);
     AppendHead(static_cast<uint32_t>(db - all.begin()), meta.expire_at_ms, kDumpList, name, out);
     AppendRdbLength(out, list_.size);

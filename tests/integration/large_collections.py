@@ -6,9 +6,9 @@
 import random
 
 from backups import restore, take
-from harness import Client, Server, equal, main, test, wait_for
+from harness import Client, Server, equal, main, temp_dir, test, wait_for
 from nodes import cluster, lead_all, leader_of, others, raft, spread_leaders
-from redis_servers import Redis, content, follow
+from redis_servers import Redis, content, follow, import_data
 
 
 class Load:
@@ -104,6 +104,23 @@ def with_leaders_apart_and_by_a_snapshot():
     with late.client() as c:
         load.run(c)
     load.check(late)
+
+
+@test(120)
+def an_import_may_store_the_first_part_of_a_collection_by_itself():
+    large = "a" * 1_100_000
+    # The filler leaves so little of a batch that the last elements, which come first, complete it.
+    for left_bytes, commands in (
+        (800, [("RPUSH", "list", large, large, *["x"] * 128)]),
+        (150, [("XADD", "stream", "1-0", "field", large), ("XGROUP", "CREATE", "stream", "g" * 200, 0)]),
+    ):
+        redis, directory = Redis(), temp_dir() / "data"
+        with redis.client() as c:
+            c.pipeline([("SET", "filler", "f" * ((8 << 20) - left_bytes)), ("SELECT", 1), *commands])
+            expected = content(c)
+        equal(import_data(redis.snapshot(), "--dir", directory, "--partitions", 1)[0], 0)
+        with Server(directory, partitions=1).client() as c:
+            assert content(c) == expected, "other contents"
 
 
 @test

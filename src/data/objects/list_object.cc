@@ -1,5 +1,6 @@
 #include "data/objects/list_object.h"
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <memory>
@@ -49,7 +50,7 @@ std::string ListObject::EncodePosition(int64_t position) {
 
 bool ListObject::DecodePosition(std::string_view element, int64_t* position) {
   if (element.size() != sizeof(uint64_t)) return false;
-  *position = static_cast<int64_t>(LoadFixed64BE(element.data()) ^ kSignBit);
+  *position = static_cast<int64_t>(LoadFixed64BE(&element.front()) ^ kSignBit);
   return true;
 }
 
@@ -105,8 +106,7 @@ void ListObject::Put(std::string_view element, std::string_view value,
   char entry[2 * kMostVarintBytes + kMostShortBytes];
   char* const value_at = PutVarint(PutVarint(entry, PackPosition(position)), value.size());
   const Packed old = FindPacked(position);
-  form_.packed().Replace(old.begin, old.end,
-                         {entry, value_at + value.copy(value_at, value.size())});
+  form_.packed().Replace(old.begin, old.end, {entry, std::ranges::copy(value, value_at).out});
 }
 
 bool ListObject::Delete(std::string_view element) {

@@ -232,10 +232,12 @@ Status Coalescer::ReadBase(const Pending& pending, bool needs_value, Merged* mer
   std::string_view value;
   RETURN_IF_ERROR(ParseStoredMeta(merged->value, &merged->meta, &value, &merged->pieces));
   if (merged->pieces.has_value()) merged->stored_size = merged->pieces->size;
-  merged->inline_elements = InlineElementsOf(merged->value);
+  merged->forms = FormsOf(merged->value);
+  std::string_view& inline_elements = merged->forms.inline_elements;
+  if (!inline_elements.empty()) inline_elements = Keep(inline_elements);
   merged->value.erase(0, merged->value.size() - value.size());
   merged->owned = true;
-  memory_bytes_ += merged->value.size() + merged->inline_elements.size();
+  memory_bytes_ += merged->value.size() + inline_elements.size();
   return Status::Ok();
 }
 
@@ -535,7 +537,7 @@ Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) 
   std::string_view record = pending.record;
   if (merged != nullptr) {
     scratch_.clear();
-    AppendStoredMeta(&scratch_, merged->meta, merged->bytes(), merged->inline_elements);
+    AppendStoredMeta(&scratch_, merged->meta, merged->bytes(), merged->forms);
     record = scratch_;
   }
   batch->Put(pending.record_key, record);

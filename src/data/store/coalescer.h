@@ -38,7 +38,7 @@ struct Merged {
   std::map<uint32_t, std::string> patched;  // the pieces that change, by their numbers
   std::string_view kept;                    // the value while !owned; points into a payload
   std::string value;                        // the value when owned
-  std::string inline_elements;              // of a collection that was read from the store
+  ElementForms forms;                       // of a collection; it points into Coalescer::kept_
   bool owned = false;
   bool is_unread = false;  // the value is the record's body in the store, and stays so
 
@@ -132,13 +132,6 @@ class Coalescer {
     bool is_kept = false;     // `record` is in kept_ already
     uint32_t hash = 0;
   };
-  // Which of a collection's elements the store has in runs and singles.
-  enum class Stored : uint8_t {
-    kUnknown,    // its meta record has to be read, which may have them inline
-    kNone,       // all are pending
-    kLeftovers,  // all are pending, but a copy that a crash has interrupted may have left some
-    kSome,
-  };
   // A collection that the batch changes.
   struct Changed {
     uint16_t slot = 0;
@@ -149,7 +142,9 @@ class Coalescer {
     std::optional<uint64_t> size = {};  // after the last effect, if its head tells
     PendingElements elements = {};
     ObjectType type = ObjectType::kHash;
-    Stored stored = Stored::kUnknown;
+    // Its runs and singles in the store; inline elements are pending. Nullopt: not read yet.
+    std::optional<ElementForms> stored = {};
+    bool is_copy = false;
     bool is_new = false;        // the store has no record of it
     bool has_expiries = false;  // the store may have expiry records that the head doesn't tell of
     bool is_removed = false;
@@ -184,13 +179,13 @@ class Coalescer {
   void AddHead(const Effect& effect, Changed* collection);
   // Adds its pending elements to memory_bytes(), or with -1 takes them out.
   void CountElements(const Changed& collection, int sign);
-  // Finds out what is Stored::kUnknown.
-  Status ReadInline(std::string_view record_key, Changed* collection);
+  // Sets Changed::stored, unless it is known.
+  Status ReadForms(std::string_view record_key, Changed* collection);
   // Turns the pending elements of all collections into records.
   Status WriteCollections(bool packs);
   Status WriteCollection(Changed* collection, bool packs, ElementWriter* writer);
   Status WriteGarbage(const Changed& collection, ElementWriter* writer);
-  void PutInline(std::string_view elements, Pending* pending);
+  void SetForms(const ElementForms& forms, Pending* pending);
   // A record that nothing else in the batch changes. Only its key is copied.
   void AddFinal(const storage::StoreChange& change);
 
@@ -235,7 +230,7 @@ class Coalescer {
   absl::flat_hash_map<std::tuple<uint16_t, uint32_t, uint64_t>, uint32_t> collection_places_;
   // Of the collection that is being written.
   ElementOutcome outcome_;
-  std::string inline_record_;
+  std::string meta_record_;
   // While a batch is built: the generations of the pieces that the store has of values in records_.
   absl::flat_hash_map<const Pending*, uint64_t> pieces_;
   // Keys and values that no payload contains as they are, or whose payloads were folded.

@@ -1,6 +1,7 @@
 // What a persist job does to the records of collections; see data/store/coalescer.h.
 #include <algorithm>
 #include <ranges>
+#include <utility>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -12,6 +13,8 @@ namespace {
 // What a batch may have to rewrite, for a collection that the store has and for a deletion out of a
 // run. At worst it is some eight times as much.
 constexpr size_t kRewrittenBytes = 256;
+
+constexpr ElementForms kNoRecords{.has_singles = false};
 
 std::optional<uint64_t> SizeAfter(const Effect& effect) {
   uint64_t size;
@@ -70,9 +73,8 @@ void Coalescer::AddHead(const Effect& effect, Changed* collection) {
 
 void Coalescer::AddElements(const Effect& effect) {
   Changed& collection = CollectionOf(effect);
-  const bool is_first = collection.head.empty();
   // An effect that keeps the revision, and so the version, is marked as raw.
-  const bool creates = is_first && effect.meta.version == 1 &&
+  const bool creates = collection.head.empty() && effect.meta.version == 1 &&
                        effect.meta.revision == effect.meta.created && !effect.meta.raw;
   const uint64_t before = creates ? 0 : collection.size.value_or(UINT64_MAX);
   AddHead(effect, &collection);
@@ -82,9 +84,9 @@ void Coalescer::AddElements(const Effect& effect) {
       after > before && counts.puts == after - before && counts.deletes + counts.trimmed == 0;
   if (creates && are_new) {
     collection.is_new = true;
-    collection.stored = Stored::kNone;
-  } else if (is_first && (!HasRuns(collection.type) || after > kMostInlineElements + counts.puts)) {
-    collection.stored = Stored::kSome;
+    collection.stored = kNoRecords;
+  } else if (!HasRuns(collection.type)) {
+    collection.stored = ElementForms();
   }
   collection.has_expiries |= counts.expiries > 0;
   PendingElements::Part part{{nullptr, effect.changes}, are_new};
@@ -120,9 +122,9 @@ Status Coalescer::AddCopied(const Effect& effect) {
   }
   const auto found = collection_places_.find({source.slot, source.database, source.generation});
   if (found != collection_places_.end()) source = collections_[found->second - 1];
-  RETURN_IF_ERROR(ReadInline(effect.source, &source));
+  RETURN_IF_ERROR(ReadForms(effect.source, &source));
   Changed& copy = CollectionOf(effect);
-  if (source.stored == Stored::kSome) {
+  if (source.stored->has_records()) {
     RETURN_IF_ERROR(CopyRecords(kElementRecords[0], source, copy));
     RETURN_IF_ERROR(CopyRecords(kRunRecords, source, copy));
   }
@@ -130,11 +132,11 @@ Status Coalescer::AddCopied(const Effect& effect) {
     RETURN_IF_ERROR(CopyRecords('x', source, copy));
   }
   AddHead(effect, &copy);
-  copy.stored = source.stored == Stored::kSome ? Stored::kSome : Stored::kLeftovers;
+  copy.stored = source.stored;
+  copy.is_copy = true;
   copy.has_expiries = source.has_expiries;
   copy.elements = std::move(source.elements);
-  // 0.5.0 has copied pending elements at once, too.
-  copy.elements.ForgetNew();
+  copy.elements.ForgetNew();  // see WriteCollection
   CountElements(copy, 1);
   return Status::Ok();
 }
@@ -169,9 +171,9 @@ Status Coalescer::CopyRecords(char kind, const Changed& from, const Changed& to)
   return write_above(0);
 }
 
-Status Coalescer::ReadInline(std::string_view record_key, Changed* collection) {
-  if (collection->stored != Stored::kUnknown) return Status::Ok();
-  collection->stored = Stored::kNone;
+Status Coalescer::ReadForms(std::string_view record_key, Changed* collection) {
+  if (collection->stored.has_value()) return Status::Ok();
+  collection->stored = kNoRecords;
   ++stats_.base_reads;
   const Status found = store_->Get(record_key, &scratch_);
   if (found.code() == Code::kNotFound) return Status::Ok();
@@ -181,11 +183,9 @@ Status Coalescer::ReadInline(std::string_view record_key, Changed* collection) {
   std::optional<ValuePieces> pieces;
   RETURN_IF_ERROR(ParseStoredMeta(scratch_, &meta, &head, &pieces));
   if (meta.created != collection->generation) return Status::Ok();
-  const std::string_view elements = InlineElementsOf(scratch_);
-  if (elements.empty()) {
-    collection->stored = Stored::kSome;
-    return Status::Ok();
-  }
+  collection->stored = FormsOf(scratch_);
+  const std::string_view elements = std::exchange(collection->stored->inline_elements, {});
+  if (elements.empty()) return Status::Ok();
   RETURN_IF_ERROR(ForEachChange(elements, [](const ElementChange&) { return Status::Ok(); }));
   collection->elements.AddInFront(PendingElements::Part::CopyOf(elements, /*are_new=*/true));
   return Status::Ok();
@@ -236,38 +236,41 @@ Status Coalescer::WriteGarbage(const Changed& collection, ElementWriter* writer)
 
 Status Coalescer::WriteCollection(Changed* collection, bool packs, ElementWriter* writer) {
   CHECK_MSG(collection->place < records_.size(), "a collection without its meta record");
-  RETURN_IF_ERROR(ReadInline(records_[collection->place].record_key, collection));
+  RETURN_IF_ERROR(ReadForms(records_[collection->place].record_key, collection));
+  ElementForms forms = *collection->stored;
+  const std::string prefix = PrefixOf(kElementRecords[0], *collection);
+  if (collection->is_copy && !forms.has_records()) {
+    // 0.5.0 may have copied all elements before a crash.
+    ASSIGN_OR_RETURN(forms.has_singles, writer->HasRecords(prefix));
+  }
   collection->elements.Resolve(&outcome_);
   for (const auto& [name, at_ms] : outcome_.expiries) {
     if (at_ms == 0 && collection->is_new) continue;
     const std::string key = PrefixOf('x', *collection).append(name);
     AddFinal({key, at_ms == 0 ? "" : Keep(EncodeExpiry(at_ms)), /*is_deletion=*/at_ms == 0});
   }
-  const bool has_records = collection->stored != Stored::kNone;
-  if (packs && !has_records && HasRuns(collection->type) && EncodeInline(outcome_, &scratch_)) {
-    PutInline(scratch_, &records_[collection->place]);
-    return Status::Ok();
+  if (packs && !forms.has_records() && EncodeInline(outcome_, &scratch_)) {
+    forms.inline_elements = scratch_;
+  } else {
+    const uint64_t size = collection->size.value_or(0);
+    ASSIGN_OR_RETURN(forms, writer->Write({prefix, collection->type, size, forms}, outcome_));
   }
-  return writer->Write({.prefix = PrefixOf(kElementRecords[0], *collection),
-                        .type = collection->type,
-                        .size = collection->size.value_or(0),
-                        .has_records = has_records},
-                       outcome_);
+  SetForms(forms, &records_[collection->place]);
+  return Status::Ok();
 }
 
-void Coalescer::PutInline(std::string_view elements, Pending* pending) {
+void Coalescer::SetForms(const ElementForms& forms, Pending* pending) {
   CHECK(!pending->deleted);
-  whole_record_bytes_ += elements.size();
-  if (pending->merged != nullptr) {
-    pending->merged->inline_elements = elements;
-    return;
-  }
+  if (!forms.has_runs && forms.inline_elements.empty()) return;
+  whole_record_bytes_ += forms.inline_elements.size();
   Meta meta;
   std::string_view head;
   CHECK(ParseMeta(pending->record, &meta, &head).ok());
-  inline_record_.clear();
-  AppendStoredMeta(&inline_record_, meta, head, elements);
-  pending->record = Keep(inline_record_);
+  if (pending->merged != nullptr) meta = pending->merged->meta;
+  meta_record_.clear();
+  AppendStoredMeta(&meta_record_, meta, head, forms);
+  pending->record = Keep(meta_record_);
+  pending->merged.reset();
 }
 
 }  // namespace holdfast::data

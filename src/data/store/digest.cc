@@ -17,7 +17,7 @@ DigestReader::DigestReader(std::shared_ptr<storage::Store> store)
       keys_(store_->NewIterator()),
       others_(store_->NewIterator()),
       element_records_(store_->NewIterator()),
-      elements_(element_records_.get(), std::string(kElementRecords)),
+      elements_(element_records_.get()),
       digest_(kSlots / kDigestSlots) {}
 
 Status DigestReader::Advance(auto* records, Pace pace) {
@@ -83,12 +83,12 @@ Status DigestReader::AddKey(uint16_t slot, uint32_t database, Pace pace) {
   }
   std::string prefix;
   AppendElementPrefix(&prefix, slot, database, meta.created);
-  const std::string_view inline_elements = InlineElementsOf(keys_->value());
-  if (inline_elements.empty()) {
+  const ElementForms forms = FormsOf(keys_->value());
+  if (forms.has_records()) {
     prefixes_.push_back(std::move(prefix));
     return Status::Ok();
   }
-  ElementWalk elements(keys_.get(), prefix, inline_elements);
+  ElementWalk elements(keys_.get(), prefix, forms);
   elements.Seek();
   return AddRecords(&elements, prefix, pace);
 }

@@ -4,7 +4,6 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "data/store/record.h"
 
 namespace holdfast::data {
 namespace {
@@ -31,11 +30,13 @@ Status ParseElements(std::string_view bytes, std::vector<StoredElement>* element
 }
 
 ElementWalk::ElementWalk(storage::StoreIterator* records, std::string prefix,
-                         std::string_view inline_elements)
+                         const ElementForms& forms)
     : records_(records),
       prefix_(std::move(prefix)),
       run_prefix_(kRunRecords + prefix_.substr(1)),
-      inline_elements_(inline_elements) {
+      inline_elements_(forms.inline_elements),
+      reads_singles_(forms.has_singles),
+      reads_runs_(forms.has_runs) {
   CHECK(prefix_ == kElementRecords || prefix_.size() == kGenerationPrefix);
 }
 
@@ -58,18 +59,18 @@ void ElementWalk::Begin(std::string_view rest, bool backwards) {
   has_single_ = false;
   runs_.clear();
   read_ahead_bytes_ = kLeastReadAheadBytes;
-  if (inline_elements_.empty()) {
+  if (reads_runs_) {
     const std::string run_key = auto(run_prefix_).append(rest);
     records_->Seek(run_key);
     if (backwards_ && !IsIn(run_prefix_)) records_->SeekBefore(run_key);
     ReadRuns();
-  } else {
+  } else if (!inline_elements_.empty()) {
     runs_.emplace_back(run_prefix_, inline_elements_);
   }
   OpenRun();
   const std::string key = auto(prefix_).append(rest);
   while (HasRunElement() && IsBefore(key_in_run_, key)) NextInRuns();
-  if (inline_elements_.empty()) SeekSingle(key);
+  if (reads_singles_) SeekSingle(key);
   Arrive();
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "data/store/record.h"
 #include "storage/store/store.h"
 
 namespace holdfast::data {
@@ -24,10 +25,12 @@ Status ParseElements(std::string_view bytes, std::vector<StoredElement>* element
 // Shows each element as if it had a record of its own. Views are valid until the next move.
 class ElementWalk {
  public:
-  // Over the element records whose keys begin with `prefix`: those of one collection, or all. With
-  // `inline_elements` these are the collection's. Nobody else moves `records` until the next Seek.
-  ElementWalk(storage::StoreIterator* records, std::string prefix,
-              std::string_view inline_elements = {});
+  // Over one collection; `prefix` is from AppendElementPrefix. Nobody else moves `records` between
+  // a Seek and the last Next.
+  ElementWalk(storage::StoreIterator* records, std::string prefix, const ElementForms& forms);
+  // Over all runs and singles.
+  explicit ElementWalk(storage::StoreIterator* records)
+      : ElementWalk(records, std::string(kElementRecords), {.has_runs = true}) {}
   ElementWalk(const ElementWalk&) = delete;
   ElementWalk& operator=(const ElementWalk&) = delete;
 
@@ -65,6 +68,8 @@ class ElementWalk {
   const std::string prefix_;
   const std::string run_prefix_;
   const std::string inline_elements_;
+  const bool reads_singles_;
+  const bool reads_runs_;
   bool backwards_ = false;
   Status status_;
   bool has_single_ = false;

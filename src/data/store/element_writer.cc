@@ -5,7 +5,6 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "data/store/record.h"
 
 namespace holdfast::data {
 namespace {
@@ -14,6 +13,7 @@ namespace {
 constexpr size_t kLargeElementBytes = storage::ValueFileOptions().least_bytes;
 // Each batch that changes such a collection reads and writes all of it.
 constexpr size_t kMostInlineBytes = 2048;
+constexpr uint64_t kMostInlineElements = 128;
 // A run is rewritten for each deletion. That is rare in the middle of a list or stream.
 constexpr size_t kRunBytes = 2048;
 constexpr size_t kOrderedRunBytes = 4096;
@@ -62,7 +62,7 @@ bool EncodeInline(const ElementOutcome& outcome, std::string* elements) {
 
 void ElementWriter::Cursor::Enter(std::string_view prefix) {
   const std::string_view generation = prefix.substr(1);
-  CHECK_MSG(prefix_.empty() || generation > std::string_view(prefix_).substr(1),
+  CHECK_MSG(prefix_.empty() || generation >= std::string_view(prefix_).substr(1),
             "collections come out of order");
   prefix_.assign(1, kind_).append(generation);
 }
@@ -93,7 +93,8 @@ bool ElementWriter::Cursor::Next() {
 // ---- A collection
 
 ElementWriter::ElementWriter(storage::Store* store, bool makes_runs, Emit emit)
-    : makes_runs_(makes_runs),
+    : store_(store),
+      makes_runs_(makes_runs),
       emit_(std::move(emit)),
       singles_(store, kElementRecords[0]),
       runs_(store, kRunRecords) {}
@@ -107,9 +108,10 @@ Result<bool> ElementWriter::HasRecords(std::string_view prefix) {
   return has_records;
 }
 
-Status ElementWriter::Write(const Target& target, const ElementOutcome& outcome) {
+Result<ElementForms> ElementWriter::Write(const Target& target, const ElementOutcome& outcome) {
   target_ = target;
   outcome_ = &outcome;
+  forms_ = target.forms;
   singles_.Enter(target.prefix);
   runs_.Enter(target.prefix);
   is_dense_ = IsDense();
@@ -119,7 +121,8 @@ Status ElementWriter::Write(const Target& target, const ElementOutcome& outcome)
   if (std::cmp_less(std::ranges::count_if(rest, suits), kLeastDenseChanges)) is_dense_ = false;
   Merge({}, rest);
   RETURN_IF_ERROR(singles_.status());
-  return runs_.status();
+  RETURN_IF_ERROR(runs_.status());
+  return forms_;
 }
 
 bool ElementWriter::IsDense() const {
@@ -135,7 +138,7 @@ bool ElementWriter::SuitsRun(const ElementOutcome::Change& change) const {
 void ElementWriter::FindSingles() {
   const Changes changes = outcome_->changes;
   has_single_.assign(changes.size(), false);
-  if (!target_.has_records) return;
+  if (!target_.forms.has_singles) return;
   size_t next = 0;
   const auto look_up_next = [&] {
     const ElementOutcome::Change& change = changes[next];
@@ -164,7 +167,7 @@ void ElementWriter::FindSingles() {
 
 Result<ElementWriter::Changes> ElementWriter::ChangeRuns() {
   Changes changes = outcome_->changes;
-  if (!target_.has_records || !HasRuns(target_.type)) return changes;
+  if (!target_.forms.has_runs) return changes;
   std::span<const ElementOutcome::Range> trims = outcome_->trims;
   while (!changes.empty() || !trims.empty()) {
     const bool trim_is_next =
@@ -176,16 +179,35 @@ Result<ElementWriter::Changes> ElementWriter::ChangeRuns() {
     }
     if (!runs_.SkipTo(trim_is_next ? trims[0].first : changes[0].name)) break;
     const std::string_view last = runs_.name();
-    RETURN_IF_ERROR(ParseElements(runs_.value(), &old_));
-    if (old_.back().name != last) return Status::Corruption("store holds a run under a wrong key");
     const auto end = std::ranges::upper_bound(changes, last, {}, &ElementOutcome::Change::name);
-    Merge(old_, {changes.begin(), end});
+    RETURN_IF_ERROR(ChangeRun({changes.begin(), end}));
     changes = {end, changes.end()};
     while (!trims.empty() && trims[0].last <= last) trims = trims.subspan(1);
     // Else the next turn skips it, if that needs a run at all.
     if (!trims.empty() && trims[0].first <= last) runs_.Next();
   }
   return changes;
+}
+
+Status ElementWriter::ChangeRun(Changes changes) {
+  const std::string_view last = runs_.name();
+  std::string_view run = runs_.value();
+  std::string_view first;
+  std::string_view rest;
+  if (!ParseRunHead(run, &first, &rest)) return Status::Corruption("store holds a damaged run");
+  const auto has_all = [&](const auto& trim) { return trim.Has(first) && trim.Has(last); };
+  if (changes.empty() && std::ranges::any_of(outcome_->trims, has_all)) {
+    emit_({runs_.KeyOf(last), {}, /*is_deletion=*/true});
+    return Status::Ok();
+  }
+  if (rest.empty()) {  // it is in a value file
+    RETURN_IF_ERROR(store_->Get(runs_.KeyOf(last), &old_run_));
+    run = old_run_;
+  }
+  RETURN_IF_ERROR(ParseElements(run, &old_));
+  if (old_.back().name != last) return Status::Corruption("store holds a run under a wrong key");
+  Merge(old_, changes);
+  return Status::Ok();
 }
 
 void ElementWriter::Merge(std::span<const StoredElement> old, Changes changes) {
@@ -220,6 +242,7 @@ void ElementWriter::Merge(std::span<const StoredElement> old, Changes changes) {
 void ElementWriter::WriteSingle(const ElementOutcome::Change& change, bool is_in_run) {
   if (!change.is_delete && !is_in_run) {
     emit_({singles_.KeyOf(change.name), change.value});
+    forms_.has_singles = true;
   } else if (has_single_[static_cast<size_t>(&change - outcome_->changes.data())]) {
     emit_({singles_.KeyOf(change.name), {}, /*is_deletion=*/true});
   }
@@ -236,6 +259,7 @@ void ElementWriter::WriteRuns() {
     AppendElement(&run_, element);
     if (run_.size() <= total_bytes / runs && &element != &merged_.back()) continue;
     emit_({runs_.KeyOf(element.name), run_});
+    forms_.has_runs = true;
     run_.clear();
   }
 }

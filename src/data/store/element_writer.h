@@ -24,15 +24,15 @@
 #include "data/objects/object.h"
 #include "data/store/element_walk.h"
 #include "data/store/pending_elements.h"
+#include "data/store/record.h"
 #include "storage/store/store.h"
 
 namespace holdfast::data {
 
 // Whether such collections may have inline elements and runs. Their heads begin with their size.
 bool HasRuns(ObjectType type);
-// No collection with a larger size has inline elements.
-inline constexpr uint64_t kMostInlineElements = 128;
-// False when they are too large for that. REQUIRES: the outcome has all elements of its collection.
+// False when they are too large to be inline. REQUIRES: the outcome has all elements of its
+// collection.
 [[nodiscard]] bool EncodeInline(const ElementOutcome& outcome, std::string* elements);
 
 // Takes the collections of one batch, in the order of their prefixes.
@@ -47,10 +47,11 @@ class ElementWriter {
   struct Target {
     std::string_view prefix;  // AppendElementPrefix
     ObjectType type = ObjectType::kHash;
-    uint64_t size = 0;         // after the changes
-    bool has_records = false;  // the store may have runs or singles of it
+    uint64_t size = 0;   // after the changes
+    ElementForms forms;  // before them, without inline elements
   };
-  Status Write(const Target& target, const ElementOutcome& outcome);
+  // Returns the forms afterwards.
+  Result<ElementForms> Write(const Target& target, const ElementOutcome& outcome);
   // Whether the store has runs or singles with this prefix.
   Result<bool> HasRecords(std::string_view prefix);
 
@@ -67,7 +68,7 @@ class ElementWriter {
     bool SkipTo(std::string_view name);
     bool Next();
     std::string_view name() const { return records_->key().substr(prefix_.size()); }
-    std::string_view value() const { return records_->value(); }
+    std::string_view value() const { return records_->value(); }  // its head
     // The key for this name, until the next call.
     std::string_view KeyOf(std::string_view name);
     Status status() const { return records_ == nullptr ? Status::Ok() : records_->status(); }
@@ -91,6 +92,8 @@ class ElementWriter {
   void FindSingles();
   // Writes the changes up to the last run, and returns the others.
   Result<Changes> ChangeRuns();
+  // The one that runs_ is at, with the changes up to its end.
+  Status ChangeRun(Changes changes);
   // `old`: a run of the store with the changes up to its end; none: they lie behind all runs.
   void Merge(std::span<const StoredElement> old, Changes changes);
   // The record that the element has by itself.
@@ -98,6 +101,7 @@ class ElementWriter {
   // Of merged_.
   void WriteRuns();
 
+  storage::Store* const store_;
   const bool makes_runs_;
   Emit emit_;
   Cursor singles_;
@@ -106,8 +110,10 @@ class ElementWriter {
   // ---- Of the collection that is being written.
   Target target_;
   const ElementOutcome* outcome_ = nullptr;
+  ElementForms forms_;  // after the changes so far
   bool is_dense_ = false;
   std::vector<bool> has_single_;  // for each change: the store may have one
+  std::string old_run_;
   std::vector<StoredElement> old_;
   std::vector<StoredElement> merged_;
   std::string run_;

@@ -4,7 +4,7 @@ namespace holdfast::data {
 namespace {
 
 // Takes at least so many items and bytes from an end of `rest`, whose bound is then the position of
-// its next item. The walk never leaves the items: beyond them may lie millions of deleted ones.
+// its next item. It begins at the bound, since beyond that may lie millions of deleted items.
 Status TakeListEnd(ElementWalk* stored, bool backwards, uint64_t items, size_t bytes,
                    ListMiddle* rest, ListObject* list) {
   if (items == 0 || rest->count == 0) return Status::Ok();

@@ -293,19 +293,19 @@ Status ReadMiddle(storage::Store* store, const ListRead& read, StoredRecord* rec
   std::string_view name;
   CHECK(ParseMetaKey(record->key, &slot, &database, &name));
   const std::unique_ptr<storage::StoreIterator> records = store->NewIterator();
-  // The list may have been small when the store last got it.
-  std::string_view inline_elements;
+  // Even a list with a middle may have been small when the store last got it.
+  ElementForms forms{.has_runs = true};
   records->Seek(record->key);
   if (records->Valid() && records->key() == record->key) {
     Meta meta;
     std::string_view head;
     std::optional<ValuePieces> pieces;
     RETURN_IF_ERROR(ParseStoredMeta(records->value(), &meta, &head, &pieces));
-    if (meta.created == read.generation) inline_elements = InlineElementsOf(records->value());
+    if (meta.created == read.generation) forms = FormsOf(records->value());
   }
   std::string prefix;
   AppendElementPrefix(&prefix, slot, database, read.generation);
-  ElementWalk items(records.get(), prefix, inline_elements);
+  ElementWalk items(records.get(), prefix, forms);
   return ReadList(&items, read, record);
 }
 
@@ -347,7 +347,7 @@ Status ReadElements(storage::Store* store, const CollectionOptions& options, con
   collection->SetHead(head);
   std::string prefix;
   AppendElementPrefix(&prefix, slot, database, meta.created);
-  ElementWalk elements(records.get(), prefix, InlineElementsOf(*record->value));
+  ElementWalk elements(records.get(), prefix, FormsOf(*record->value));
   std::string without_elements;
   AppendStoredMeta(&without_elements, meta, head, {});
   const size_t head_bytes = head.size();
@@ -467,7 +467,7 @@ namespace {
 Status LoadKeys(storage::Store* store, Keyspace* keyspace, LoadStats* loaded) {
   using Records = std::unique_ptr<storage::StoreIterator>;
   const Records element_records = store->NewIterator();
-  ElementWalk elements(element_records.get(), std::string(kElementRecords));
+  ElementWalk elements(element_records.get());
   const Records expiries = store->NewIterator();
   elements.Seek();
   expiries->Seek("x");

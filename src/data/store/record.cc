@@ -212,11 +212,20 @@ Status ParseMetaBehindFormat(std::string_view record, Meta* meta, std::string_vi
   return Status::Ok();
 }
 
-Status ParseInlineMeta(std::string_view record, Meta* meta, std::string_view* head,
-                       std::string_view* elements) {
+bool HasFormsFormat(std::string_view record) {
+  return !record.empty() && record[0] >= kInlineFormat && record[0] <= kRunsAndSinglesFormat;
+}
+
+// REQUIRES: HasFormsFormat.
+Status ParseMetaWithForms(std::string_view record, Meta* meta, std::string_view* head,
+                          ElementForms* forms) {
   RETURN_IF_ERROR(ParseMetaBehindFormat(record.substr(1), meta, head));
+  if (!HasElements(meta->type)) return Status::Corruption("elements of a value that has none");
+  forms->has_singles = record[0] == kRunsAndSinglesFormat;
+  forms->has_runs = record[0] != kInlineFormat;
+  if (forms->has_runs) return Status::Ok();
   ByteReader in(*head);
-  if (!in.ReadLengthPrefixed(elements) || elements->empty() || !HasElements(meta->type)) {
+  if (!in.ReadLengthPrefixed(&forms->inline_elements) || forms->inline_elements.empty()) {
     return Status::Corruption("meta record with inline elements is damaged");
   }
   *head = in.rest();
@@ -245,32 +254,34 @@ void AppendMetaInPieces(std::string* out, const Meta& meta, const ValuePieces& p
 }
 
 void AppendStoredMeta(std::string* out, const Meta& meta, std::string_view value,
-                      std::string_view elements) {
+                      const ElementForms& forms) {
   const size_t begin = out->size();
   AppendMeta(out, meta);
-  if (!elements.empty()) {
-    CHECK(HasElements(meta.type));
+  if (!forms.inline_elements.empty()) {
     (*out)[begin] = static_cast<char>(kInlineFormat);
-    AppendLengthPrefixed(out, elements);
+    AppendLengthPrefixed(out, forms.inline_elements);
+  } else if (forms.has_runs) {
+    (*out)[begin] = static_cast<char>(forms.has_singles ? kRunsAndSinglesFormat : kRunsFormat);
   }
+  CHECK((*out)[begin] == kRecordFormat || HasElements(meta.type));
   out->append(value);
 }
 
-std::string_view InlineElementsOf(std::string_view record) {
-  if (!record.starts_with(static_cast<char>(kInlineFormat))) return {};
+ElementForms FormsOf(std::string_view record) {
+  ElementForms forms;
+  if (!HasFormsFormat(record)) return forms;
   Meta meta;
   std::string_view head;
-  std::string_view elements;
-  CHECK(ParseInlineMeta(record, &meta, &head, &elements).ok());
-  return elements;
+  CHECK(ParseMetaWithForms(record, &meta, &head, &forms).ok());
+  return forms;
 }
 
 Status ParseStoredMeta(std::string_view record, Meta* meta, std::string_view* value,
                        std::optional<ValuePieces>* pieces) {
   pieces->reset();
-  if (record.starts_with(static_cast<char>(kInlineFormat))) {
-    std::string_view elements;
-    return ParseInlineMeta(record, meta, value, &elements);
+  if (HasFormsFormat(record)) {
+    ElementForms forms;
+    return ParseMetaWithForms(record, meta, value, &forms);
   }
   if (!record.starts_with(static_cast<char>(kPiecesFormat))) return ParseMeta(record, meta, value);
   RETURN_IF_ERROR(ParseMetaBehindFormat(record.substr(1), meta, value));
@@ -285,8 +296,24 @@ Status ParseStoredMeta(std::string_view record, Meta* meta, std::string_view* va
   return Status::Ok();
 }
 
+bool ParseRunHead(std::string_view run, std::string_view* name, std::string_view* rest) {
+  ByteReader in(run);
+  uint8_t kind;
+  if (!in.ReadByte(&kind) || !in.ReadLengthPrefixed(name)) return false;
+  *rest = in.rest();
+  return true;
+}
+
 std::optional<size_t> HeadBytesOfRecord(std::string_view record_key, std::string_view record) {
+  // Only lists and streams have such runs, which are written once, and trimmed without a read.
+  constexpr size_t kLongRunBytes = 3000;
   if (record_key.starts_with(kElementRecords)) return 0;
+  if (record_key.starts_with(kRunRecords)) {
+    std::string_view name;
+    std::string_view body;
+    if (record.size() < kLongRunBytes || !ParseRunHead(record, &name, &body)) return std::nullopt;
+    return record.size() - body.size();
+  }
   Meta meta;
   std::string_view value;
   if (!record_key.starts_with('m') || !ParseMeta(record, &meta, &value).ok()) return std::nullopt;

@@ -33,10 +33,10 @@
 //   run      neighbours in the order of their names. The runs of a collection don't overlap
 //   single   an element record. It takes the place of the same element in a run
 //
-// `elements` are puts as ElementChanges has them, in the order of their names. Only
-// element_writer.h and element_walk.h know which form an element has. 0.5.0 has only singles. When
-// a collection with runs or singles is deleted, a garbage record says that its generation is to be
-// collected.
+// `elements` are puts as ElementChanges has them, in the order of their names. A meta record of
+// format 1 says that there are only singles, as in 0.5.0; format 4 only runs, and format 5 both. A
+// search for the other kind could pass millions of deleted records of other keys. When a collection
+// with runs or singles is deleted, a garbage record says that its generation is to be collected.
 //
 // An element that expires by itself, as fields of a hash and members of a set may, has an expiry
 // record beside its own. The head says whether there are any.
@@ -67,8 +67,10 @@
 namespace holdfast::data {
 
 inline constexpr uint8_t kRecordFormat = 1;
-inline constexpr uint8_t kPiecesFormat = 2;     // of the meta record of a string in pieces
-inline constexpr uint8_t kInlineFormat = 3;     // of the meta record of a collection in one record
+inline constexpr uint8_t kPiecesFormat = 2;  // of the meta record of a string in pieces
+inline constexpr uint8_t kInlineFormat = 3;  // of the meta record of a collection in one record
+inline constexpr uint8_t kRunsFormat = 4;    // of that of a collection in runs
+inline constexpr uint8_t kRunsAndSinglesFormat = 5;
 inline constexpr uint8_t kStoreFormat = 6;      // of the identity of a store that 0.5.0 can't read
 inline constexpr uint8_t kInMemoryFormat = 2;   // of a DatabaseMap with databases in memory
 inline constexpr uint8_t kHistoriesFormat = 3;  // of a DatabaseMap with histories
@@ -168,7 +170,7 @@ void AppendMeta(std::string* out, const Meta& meta);
 inline constexpr size_t kMostMetaBytes = 11 + 5 * kMostVarintBytes;
 char* PutMeta(char* at, const Meta& meta);
 // Reads what AppendMeta wrote; `*value` is the rest. Corruption (damage) or Unsupported (newer, or
-// a value in pieces or inline elements, which only stores have).
+// pieces, inline elements or runs, which only stores have).
 Status ParseMeta(std::string_view record, Meta* meta, std::string_view* value);
 
 // Where the value of a large string is.
@@ -179,19 +181,30 @@ struct ValuePieces {
 };
 // The whole meta record of a string in pieces.
 void AppendMetaInPieces(std::string* out, const Meta& meta, const ValuePieces& pieces);
-// The whole meta record of a collection with these inline elements, or of any other key without
-// them.
+// Where the elements of a collection may be.
+struct ElementForms {
+  bool has_singles = true;
+  bool has_runs = false;
+  std::string_view inline_elements = {};  // if there are any, the other two are false
+
+  bool has_records() const { return has_singles || has_runs; }
+};
+// The whole meta record of a key that isn't in pieces. Only a collection has other than the default
+// forms.
 void AppendStoredMeta(std::string* out, const Meta& meta, std::string_view value,
-                      std::string_view elements);
+                      const ElementForms& forms);
 // A meta record as a store has it: ParseMeta, unless the value is in pieces; then `*value` is
 // empty, and `*pieces` has a value.
 Status ParseStoredMeta(std::string_view record, Meta* meta, std::string_view* value,
                        std::optional<ValuePieces>* pieces);
-// Empty without any. REQUIRES: ParseStoredMeta is OK.
-std::string_view InlineElementsOf(std::string_view record);
+// REQUIRES: ParseStoredMeta is OK.
+ElementForms FormsOf(std::string_view record);
 // What of a large record stays in LevelDB (storage::ValueFileOptions): the meta of a key, which may
-// change by itself, and nothing of an element. Nullopt: all of it.
+// change by itself, nothing of an element, and the first name of a long run. Nullopt: all of it.
 std::optional<size_t> HeadBytesOfRecord(std::string_view record_key, std::string_view record);
+// Sets `*name` to that of the first element of a run or its head, and `*rest` to what follows.
+[[nodiscard]] bool ParseRunHead(std::string_view run, std::string_view* name,
+                                std::string_view* rest);
 std::string EncodeLarge(uint64_t generation);
 [[nodiscard]] bool DecodeLarge(std::string_view value, uint64_t* generation);
 

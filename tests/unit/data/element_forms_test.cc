@@ -11,6 +11,7 @@
 #include "data/store/digest.h"
 #include "data/store/element_walk.h"
 #include "data/store/stream_record.h"
+#include "storage/fs/sim_file_system.h"
 
 // Last, because of doctest.
 #include "stores.h"
@@ -173,7 +174,7 @@ void CheckWalks(storage::Store* store, const State& state, Rng* rng) {
     std::string prefix;
     AppendElementPrefix(&prefix, KeySlot(key.second), 0, seen.meta.created);
     const auto records = store->NewIterator();
-    ElementWalk walk(records.get(), prefix, InlineElementsOf(record));
+    ElementWalk walk(records.get(), prefix, FormsOf(record));
     const auto rest = [&walk] {
       std::map<std::string, std::string> found;
       for (; walk.Valid(); walk.Next()) REQUIRE(found.emplace(walk.name(), walk.value()).second);
@@ -192,7 +193,7 @@ void CheckWalks(storage::Store* store, const State& state, Rng* rng) {
 std::map<char, size_t> CountKinds(storage::Store* store) {
   std::map<char, size_t> kinds;
   for (const auto& [key, record] : ReadAll(store)) {
-    ++kinds[key[0] == 'm' && !InlineElementsOf(record).empty() ? 'i' : key[0]];
+    ++kinds[key[0] == 'm' && !FormsOf(record).has_records() ? 'i' : key[0]];
   }
   return kinds;
 }
@@ -247,6 +248,37 @@ TEST_CASE("collections keep their elements in all forms, through folds, copies a
   for (const char kind : std::string_view("eirx")) CHECK(seen_kinds[kind] > 50);
 }
 
+TEST_CASE("runs in value files are changed, trimmed and moved like any others") {
+  for (uint64_t seed = 1; seed <= 5; ++seed) {
+    CAPTURE(seed);
+    CollectionLog log(3 * seed + 1);
+    storage::SimFileSystem fs;
+    storage::LevelStoreOptions options;
+    options.value_files = {
+        .head_bytes = HeadBytesOfRecord, .bytes_before_begin = 0, .file_bytes = 50'000};
+    const auto factory = storage::NewLevelStoreFactory(&fs, options);
+    factory->AllowValueFiles();
+    const auto store = factory->Open("/s").value();
+    int with_bodies = 0;
+    for (uint64_t stored = 0; stored < 120; stored += 4) {
+      for (int i = 0; i < 4; ++i) log.AddEntry();
+      PersistJob job = log.Job(stored, stored + 4);
+      job.may_use_format_6 = true;
+      job.table_bytes = seed % 2;
+      REQUIRE(PersistEntries(store.get(), job, false, nullptr).ok());
+      CollectAllGarbage(store.get(), 1000);
+      REQUIRE(store->Tidy({.bytes = 1'000'000}).ok());
+      DatabaseMap map;
+      REQUIRE(Reload(store.get(), &map) == log.states.back());
+      const auto heads = store->NewHeadIterator();
+      for (heads->Seek("r"); heads->Valid() && heads->key() < "s"; heads->Next()) {
+        with_bodies += heads->value().size() == 10;
+      }
+    }
+    CHECK(with_bodies > 0);
+  }
+}
+
 // One collection, whose elements have the names of positions.
 struct CostedCollection {
   explicit CostedCollection(ObjectType its_type) : type(its_type) {}
@@ -289,12 +321,12 @@ TEST_CASE("a small collection is one record, and leaves no garbage") {
   CHECK(hash.stats.removed == 0);
 }
 
-TEST_CASE("a large hash is written in runs, and a change of one field reads nothing") {
+TEST_CASE("a large hash is written in runs, and a change of one field is a single") {
   CostedCollection hash(ObjectType::kHash);
   CHECK(hash.Put(0, 10'000) < 200);
+  CHECK(!FormsOf(ReadAll(&hash.store).at(RecordKey("k"))).has_singles);
   CHECK(hash.Put(5000, 5001) == 2);
-  CHECK(hash.store.last_batch.size() == 4);
-  CHECK(hash.stats.base_reads == 0);
+  CHECK(FormsOf(ReadAll(&hash.store).at(RecordKey("k"))).has_singles);
 }
 
 TEST_CASE("a trim changes a record for each run") {
