@@ -184,7 +184,7 @@ class Coalescer {
   // Turns the pending elements of all collections into records.
   Status WriteCollections(bool packs);
   Status WriteCollection(Changed* collection, bool packs, ElementWriter* writer);
-  Status WriteGarbage(const Changed& collection, ElementWriter* writer);
+  Status WriteGarbage(const Changed& collection, bool packs, ElementWriter* writer);
   void SetForms(const ElementForms& forms, Pending* pending);
   // A record that nothing else in the batch changes. Only its key is copied.
   void AddFinal(const storage::StoreChange& change);

@@ -214,23 +214,24 @@ Status Coalescer::WriteCollections(bool packs) {
   for (const uint32_t number : std::views::values(order)) {
     Changed& collection = collections_[number - 1];
     CountElements(collection, -1);
-    RETURN_IF_ERROR(collection.is_removed ? WriteGarbage(collection, &writer)
+    RETURN_IF_ERROR(collection.is_removed ? WriteGarbage(collection, packs, &writer)
                                           : WriteCollection(&collection, packs, &writer));
   }
   return Status::Ok();
 }
 
-Status Coalescer::WriteGarbage(const Changed& collection, ElementWriter* writer) {
+Status Coalescer::WriteGarbage(const Changed& collection, bool packs, ElementWriter* writer) {
   if (collection.is_new) return Status::Ok();
-  if (!collection.has_expiries) {
-    ASSIGN_OR_RETURN(const bool has_records,
-                     writer->HasRecords(PrefixOf(kElementRecords[0], collection)));
-    if (!has_records) return Status::Ok();
-  }
+  ASSIGN_OR_RETURN(const ElementForms forms,
+                   writer->FindForms(PrefixOf(kElementRecords[0], collection)));
+  if (!forms.has_records() && !collection.has_expiries) return Status::Ok();
   ++stats_.removed;
   std::string key;
   AppendGarbageKey(&key, collection.slot, collection.database, collection.generation);
-  AddFinal({key, collection.has_expiries ? kGarbageWithExpiries : kGarbageValue});
+  std::string value(collection.has_expiries ? kGarbageWithExpiries : kGarbageValue);
+  if (forms.has_runs) value.push_back(kRunRecords);
+  if (packs && !forms.has_singles) value.push_back('n');
+  AddFinal({key, Keep(value)});
   return Status::Ok();
 }
 
@@ -241,7 +242,7 @@ Status Coalescer::WriteCollection(Changed* collection, bool packs, ElementWriter
   const std::string prefix = PrefixOf(kElementRecords[0], *collection);
   if (collection->is_copy && !forms.has_records()) {
     // 0.5.0 may have copied all elements before a crash.
-    ASSIGN_OR_RETURN(forms.has_singles, writer->HasRecords(prefix));
+    ASSIGN_OR_RETURN(forms, writer->FindForms(prefix));
   }
   collection->elements.Resolve(&outcome_);
   for (const auto& [name, at_ms] : outcome_.expiries) {

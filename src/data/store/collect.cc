@@ -48,6 +48,15 @@ std::string EndOfPiece(storage::Store* store, const std::string& begin, const st
   return std::min(end, limit);
 }
 
+// The kinds of records that a garbage record stands for, in their order.
+std::string KindsOfGarbage(std::string_view value) {
+  std::string kinds(value.contains('n') ? "" : kElementRecords);
+  for (const char kind : {kRunRecords, 'x'}) {
+    if (value.contains(kind)) kinds.push_back(kind);
+  }
+  return kinds;
+}
+
 // Moves a bound on until it is no record's key, as Store::CompactRange requires.
 Status AvoidRecords(storage::Store* store, std::string* bound) {
   std::string value;
@@ -150,8 +159,7 @@ Result<bool> GarbageCollector::Step(storage::Store* store, size_t max_records) {
     if (garbage->key() != garbage_position_) element_position_.clear();
     garbage_position_ = garbage->key();
     std::string prefix = garbage_position_;
-    for (const char kind :
-         std::string_view(garbage->value() == kGarbageWithExpiries ? "erx" : "er")) {
+    for (const char kind : KindsOfGarbage(garbage->value())) {
       // The last step has deleted all of the kinds before the one that it came to.
       if (left == 0 || (!element_position_.empty() && kind < element_position_[0])) continue;
       prefix[0] = kind;

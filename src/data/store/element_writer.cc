@@ -99,13 +99,13 @@ ElementWriter::ElementWriter(storage::Store* store, bool makes_runs, Emit emit)
       singles_(store, kElementRecords[0]),
       runs_(store, kRunRecords) {}
 
-Result<bool> ElementWriter::HasRecords(std::string_view prefix) {
+Result<ElementForms> ElementWriter::FindForms(std::string_view prefix) {
   singles_.Enter(prefix);
   runs_.Enter(prefix);
-  const bool has_records = runs_.SkipTo("") || singles_.SkipTo("");
+  const ElementForms forms{.has_singles = singles_.SkipTo(""), .has_runs = runs_.SkipTo("")};
   RETURN_IF_ERROR(singles_.status());
   RETURN_IF_ERROR(runs_.status());
-  return has_records;
+  return forms;
 }
 
 Result<ElementForms> ElementWriter::Write(const Target& target, const ElementOutcome& outcome) {

@@ -52,8 +52,8 @@ class ElementWriter {
   };
   // Returns the forms afterwards.
   Result<ElementForms> Write(const Target& target, const ElementOutcome& outcome);
-  // Whether the store has runs or singles with this prefix.
-  Result<bool> HasRecords(std::string_view prefix);
+  // Whether the store has runs and singles with this prefix.
+  Result<ElementForms> FindForms(std::string_view prefix);
 
  private:
   using Changes = std::span<const ElementOutcome::Change>;

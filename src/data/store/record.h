@@ -10,7 +10,8 @@
 //   expiry record  key    'x' slot(u16 BE) database(u32 BE) generation(u64 BE) element-bytes
 //                  value  expire-at ms(u64 LE)
 //   garbage record key    'g' slot(u16 BE) database(u32 BE) generation(u64 BE)
-//                  value  format(1) ['x': elements have expiry records]
+//                  value  format(1) ['x': elements have expiry records] ['r': there are runs]
+//                         ['n': there are no singles]
 //   large record   key    'l' slot(u16 BE) database(u32 BE) key-bytes
 //                  value  format(1) generation(u64 LE)
 //   system record  key    's' name
@@ -27,8 +28,7 @@
 // generation: its created revision, which no other key of the same slot ever has. The key's name
 // isn't repeated in each of them. They are stored in three forms:
 //
-//   inline   all of them, in the meta record. That has format 3 then, and instead of the
-//   value-bytes
+//   inline   all of them, in the meta record. That has format 3 then, and its value-bytes are
 //            length elements head
 //   run      neighbours in the order of their names. The runs of a collection don't overlap
 //   single   an element record. It takes the place of the same element in a run

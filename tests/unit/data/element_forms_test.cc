@@ -241,7 +241,9 @@ TEST_CASE("collections keep their elements in all forms, through folds, copies a
       removal.meta.created = seen.meta.created;
       removal.has_expiries = !seen.expiries.empty();
     }
-    REQUIRE(PersistEntries(store.get(), JobOf(stored + 1, removals), false, nullptr).ok());
+    PersistJob last = JobOf(stored + 1, removals);
+    last.may_use_format_6 = seed % 2 == 0;
+    REQUIRE(PersistEntries(store.get(), last, false, nullptr).ok());
     CollectAllGarbage(store.get(), 7);
     REQUIRE(CountKinds(store.get()) == std::map<char, size_t>{{'s', 2}});
   }
@@ -329,13 +331,16 @@ TEST_CASE("a large hash is written in runs, and a change of one field is a singl
   CHECK(FormsOf(ReadAll(&hash.store).at(RecordKey("k"))).has_singles);
 }
 
-TEST_CASE("a trim changes a record for each run") {
+TEST_CASE(
+    "a trim changes a record for each run, and garbage in runs isn't looked for among singles") {
   CostedCollection list(ObjectType::kList);
   CHECK(list.Put(0, 10'000) < 100);
   ElementChanges changes;
   changes.Trim(false, ListObject::EncodePosition(0), ListObject::EncodePosition(4999), 5000);
   list.size = 5000;
   CHECK(list.Write(EffectKind::kElements, changes) < 50);
+  CHECK(list.Write(EffectKind::kRemove) == 2);
+  CHECK(ReadAll(&list.store).lower_bound("g")->second == "\x01rn");
 }
 
 TEST_CASE("the first batch of format 6 marks the store, which still opens") {
