@@ -97,15 +97,20 @@ def a_node_that_joins_gets_what_is_only_folded():
 
 @test
 def a_leader_that_steps_down_reloads_what_is_only_folded():
-    nodes = cluster(cluster_log_retention="1mb", **LATE)
+    nodes = cluster(cluster_log_retention="1mb", cluster_election_timeout=2000, **LATE)
     leader = nodes[0]
     lead_all(leader, 1)
     write_rounds(leader, 30)
     has_folded(leader)
-    for each in others(nodes, leader):
-        each.kill()
     with leader.client() as c:
+        # A leader that has stepped down would keep the request for the next one.
+        for each in others(nodes, leader):
+            each.pause()
+        last = int(raft(leader)["last"])
         c.send("MSET", "rounds", "never committed", "text", "never committed")
+        wait_for("it has the entry", lambda: int(raft(leader)["last"]) > last)
+        for each in others(nodes, leader):
+            each.kill()
         wait_for("it steps down", lambda: raft(leader)["role"] != "leader")
     # The others go on without that entry.
     with paused(leader):

@@ -62,12 +62,16 @@ class OneOfGates final : public GateWaiter {
 
 // A transaction that writes is final everywhere when it is in one partition. A client that listens
 // to changes has to hear of all of them before the one that wrote does. One that writes in memory
-// only has rounds instead of entries, and a round tells of its own partition only.
+// only has rounds instead of entries, and a round tells of its own partition only. Which
+// databases are in memory is asked of any partition, so all have to tell of a change first.
 std::vector<PartitionGate> GatesOf(const Forwarding& here, const ExecResult& result) {
   const auto has_round = [](const PartitionGate& one) { return one.gate.round != 0; };
+  const auto moves_database = [](const PartitionGate& one) {
+    return one.partition->keyspace().map().in_memory != one.partition->databases_in_memory();
+  };
   std::vector<PartitionGate> gates = result.ClosedGates();
   if (!result.is_write || gates.size() < 2 || std::ranges::any_of(gates, has_round) ||
-      here.TellsChanges()) {
+      here.TellsChanges() || std::ranges::any_of(gates, moves_database)) {
     return gates;
   }
   const auto own = std::ranges::find_if(
