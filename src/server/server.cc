@@ -182,10 +182,11 @@ Status Server::AdmitClients(std::vector<BoundDoor> doors) {
   std::vector<Door> open;
   for (const BoundDoor& door : doors) open.push_back(door.door);
   ASSIGN_OR_RETURN(net::Socket socket_file, ListenOnSocketFile(config));
+  // First, so that HTTP says LOADING to nobody whose PING was answered. The doors listen already.
+  if (site_ != nullptr) site_->Open(engine_.get());
   OpenDoors(std::move(doors));
   OpenSocketFile(config, std::move(socket_file));
   TellOfDoors(config, open);
-  if (site_ != nullptr) site_->Open(engine_.get());
   engine_->core(0).PostFromAnyThread([this] { WarnOfMemoryLimit(engine_->core(0)); });
   engine_->core(0).PostFromAnyThread([this] { repairer_->AllowRestart(); });
   TellServiceManager("READY=1\nSTATUS=Serves clients");
