@@ -251,7 +251,8 @@ def short_searches_pass_long_ones_and_the_oldest_finishes():
     else:
         # It has a few milliseconds by the clock, which a busy machine may take away.
         wait_for("a short one passes more than run at a time", lambda: c.ask(*slow_search(1, timeout_ms=500)) == [0])
-    error = c.error(*slow_search(10_000, timeout_ms=200))
+    # Its query is read without a break, which must not take half of that time.
+    error = c.error(*slow_search(scaled(10_000), timeout_ms=200))
     assert error.startswith("TRYAGAIN Timeout limit was reached after 200 ms, of which this search has run for"), error
     assert sum(each.has_reply() for each in endless) < 5
 
