@@ -297,7 +297,8 @@ def searches_of_clients_that_may_have_left_get_little_time():
 @long
 @test(120)
 def a_search_ends_when_the_client_of_another_node_has_left():
-    for nodes, parts in ((cluster(partitions=1), 1), (cluster(partitions=4, cores=2, rebalance="no"), 1), (apart(), 4)):
+    for make, parts in ((lambda: cluster(partitions=1), 1), (lambda: cluster(partitions=4, cores=2, rebalance="no"), 1), (apart, 4)):
+        nodes = make()
         if parts == 1:
             lead_all(nodes[0], int(nodes[0].client().config("partitions")))
         admin = with_tags(nodes[1].client())
@@ -308,10 +309,12 @@ def a_search_ends_when_the_client_of_another_node_has_left():
         for is_killed in (True, False):
             slow, before, uses = nodes[1].client(), ended(), info(admin, "i")["number_of_uses"]
             own = slow("CLIENT", "ID")
-            slow.send("FT.SEARCH", "i", "@g:{none" + "|*x*" * 60_000 + "}", "SORTBY", "g", "TIMEOUT", 2**31 - 1)
+            slow.send("FT.SEARCH", "i", "@g:{none" + "|*x*" * scaled(60_000) + "}", "SORTBY", "g", "TIMEOUT", 2**31 - 1)
             wait_for("it has begun", lambda admin=admin, uses=uses: info(admin, "i")["number_of_uses"] > uses)
             admin("CLIENT", "KILL", "ID", own) if is_killed else slow.close()
             wait_for("it has ended", lambda before=before, parts=parts, ended=ended: ended() == before + parts, timeout=10)
+        for each in nodes:
+            each.kill()
 
 
 # ---- Builds
