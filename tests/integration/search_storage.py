@@ -280,7 +280,7 @@ def searches_end_when_the_node_of_their_clients_is_gone():
         ended, uses = calls(c, "ft.search"), info(c, "i")["number_of_uses"]
         clients = [follower.client() for _ in range(count)]
         for slow in clients:
-            slow.send("FT.SEARCH", "i", "@t:{tea" + "|*x*" * 10_000 + "}", "TIMEOUT", 2**31 - 1)
+            slow.send("FT.SEARCH", "i", "@t:{tea" + "|*x*" * scaled(10_000) + "}", "TIMEOUT", 2**31 - 1)
         wait_for("they have begun", lambda c=c, uses=uses: info(c, "i")["number_of_uses"] >= uses + count)
         equal(c("JSON.GET", "doc", "$[?@ > 0]"), b"[]")
         equal(calls(c, "ft.search"), ended)

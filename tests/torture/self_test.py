@@ -435,6 +435,8 @@ class OutcomeTest(unittest.TestCase):
         self.assertEqual(self.outcome("OK", "QUEUED", ["OK", 1]), ("ok", ["OK", 1], 0))
         self.assertEqual(self.outcome("OK", error("INDOUBT the write …")), ("doubt", None, 0))
         self.assertEqual(self.outcome("OK", error("TRYAGAIN later"), error("EXECABORT")), ("failed", None, 0))
+        removed = error("EXECABORT Transaction discarded because of: CLUSTERDOWN this node was removed …")
+        self.assertEqual(self.outcome("OK", "QUEUED", removed), ("failed", None, 0))
         self.assertEqual(self.outcome("OK", ["OK", error("INDOUBT the write …")]), ("doubt", None, 1))
         self.assertEqual(self.outcome(error("LOCKLOST nobody …"))[0], "ok")
         with self.assertRaises(run.workload.Unexpected):

@@ -29,7 +29,8 @@ from resp import Client, Closed, ReplyError  # noqa: E402
 
 FULL = ("MISCONF", "EXECABORT Transaction discarded because of: MISCONF")
 BAD_BLOCK = "ERR this node can't read the past from its disk"
-NOT_APPLIED = ("TRYAGAIN", "CLUSTERDOWN", "NOTLEADER", "LOADING", "READONLY", "EXECABORT Transaction discarded because of: TRYAGAIN", *FULL)
+DISCARDED = tuple(f"EXECABORT Transaction discarded because of: {word}" for word in ("TRYAGAIN", "CLUSTERDOWN"))
+NOT_APPLIED = ("TRYAGAIN", "CLUSTERDOWN", "NOTLEADER", "LOADING", "READONLY", *DISCARDED, *FULL)
 ANSWERS = ("NOTOWNER", "LOCKLOST", "NOSESSION", "GONE", FUTURE)  # errors that say how it is
 REPLY_TIMEOUT_S = 5
 LEASE_MS = 300
