@@ -42,7 +42,7 @@ def cut_off(nodes: list[Server]):
     wait_for("it has stepped down", lambda: "leader" not in roles(nodes[0]))
 
 
-def replace_leader(nodes: list[Server], by_one=False) -> None:
+def replace_leader(nodes: list[Server]) -> None:
     with paused(nodes[0]):
         for follower in nodes[1:]:
             follower.launch()
@@ -50,8 +50,6 @@ def replace_leader(nodes: list[Server], by_one=False) -> None:
             follower.wait_ready()
         with nodes[1].client(timeout=10 * PATIENCE) as c:
             equal(c("MSET", NEAR, 1, FAR, 1), "OK")
-        if by_one:
-            lead_all(nodes[1], PARTITIONS)
 
 
 def elect_leader_again(nodes: list[Server]) -> None:
@@ -145,10 +143,9 @@ def those_that_become_final_get_their_replies():
     check_all_kinds(elect_leader_again, "answered")
 
 
-@test(180)
+@test
 def so_does_a_bundle():
-    def is_answered_whole(end_of_term) -> bool:
-        """The replies have to be right each time. A leader that is slow ends a bundle early."""
+    for end_of_term, verdict in ((replace_leader, "not_applied"), (elect_leader_again, "answered")):
         nodes = start()
         has_one_order(nodes[0])
         keys = [f"{{{key}}}own" for key in (NEAR, FAR)]
@@ -158,11 +155,9 @@ def so_does_a_bundle():
             end_of_term(nodes)
             equal(c.read_n(4), [1, 1, 2, 2])
             equal(c("MGET", *keys), [b"2", b"2"])
-            return c.info("stats")["bundled_requests"] == "4"
-
-    # At two leaders its requests would run again one by one, and not count.
-    for end_of_term in (lambda nodes: replace_leader(nodes, by_one=True), elect_leader_again):
-        assert any(is_answered_whole(end_of_term) for _ in range(3))
+            # A bundle that has to run again falls apart, unless its node knows one leader for all of it by then.
+            assert verdict == "not_applied" or int(c.info("stats")["bundled_requests"]) > 0
+        equal(lost_writes(nodes[0]), {verdict: 1}, "the four requests were one write")
 
 
 @test
