@@ -105,7 +105,7 @@ def each_partition_goes_back_by_itself_and_a_blocking_request_keeps_its_own():
 @test(200)
 def a_request_with_too_many_keys_for_its_latches_is_answered():
     nodes = placed(size=2, factor=1, partitions=2, loop_stall_limit=120_000)
-    with nodes[0].client() as c:
+    with nodes[0].client(timeout=180) as c:  # its first attempt has to outlast them
         c("SET", 7, "v")
         equal(served(lambda: c.ask("DEL", *range(150_000 if SANITIZER else 1_500_000))), 1)
 
