@@ -40,11 +40,11 @@ uint64_t Delegations::TakeIds(size_t count) {
   return PeerRequest::kSeriesBit | home_.router().TakeIds(count);
 }
 
-void Delegations::Name(const Series& series, size_t at) {
+bool Delegations::Name(const Series& series, size_t at) {
   const Member& member = series.members[at];
   member.routed->attempt_term = home_.TermOf(member.home);
-  home_.router().verdicts().Name(member.routed, series.link);
-  if (!member.is_named()) return;
+  if (!home_.router().verdicts().Name(member.routed, series.link)) return false;
+  if (!member.is_named()) return true;
   PeerRequest& request = *member.request;
   for (size_t i = at; i > 0; --i) {
     const Member& earlier = series.members[i - 1];
@@ -52,8 +52,9 @@ void Delegations::Name(const Series& series, size_t at) {
     request.to_earlier = static_cast<uint32_t>(at - (i - 1));
     request.unanswered =
         static_cast<uint16_t>(earlier.is_named() ? earlier.request->unanswered + 1 : 1);
-    return;
+    break;
   }
+  return true;
 }
 
 bool Delegations::SendAway(const Series& series, uint64_t client) {
@@ -64,7 +65,10 @@ bool Delegations::SendAway(const Series& series, uint64_t client) {
     PeerRequest& request = *member.request;
     const uint32_t own = std::exchange(request.partition, member.home);
     request.id = series.first_id + i;
-    if (member.routed != nullptr) Name(series, i);
+    if (member.routed != nullptr && !Name(series, i)) {
+      request.partition = own;
+      return false;
+    }
     if (!member.is_named()) {
       // It names the series' partition and its term, since this node gives it up when that
       // partition gets another leader.

@@ -88,7 +88,8 @@ class Delegations {
   uint64_t TakeIds(size_t count);
   bool SendAway(const Series& series, uint64_t client);
   // Makes the member a named attempt if it can be one, which names the last one at its home.
-  void Name(const Series& series, size_t at);
+  // Returns what Verdicts::Name does.
+  bool Name(const Series& series, size_t at);
   void SendToCore(const Series& series);
   void Keep(Series series);
   void Deliver(Member* member, PeerReply reply);

@@ -502,8 +502,8 @@ NotesSource Forwarding::NotesOf(uint32_t partition) const {
   // An attempt has to name its leader's term, and no lower one than earlier attempts have.
   const uint64_t term = standing.leader_term();
   if (standing.has_copy())
-    return term == standing.term() ? NotesSource::kOwnLog : NotesSource::kNone;
-  return term >= standing.highest_led_term() ? NotesSource::kLeader : NotesSource::kNone;
+    return term == standing.term() ? NotesSource::kOwnLog : NotesSource::kNotKnown;
+  return term >= standing.highest_led_term() ? NotesSource::kLeader : NotesSource::kNotKnown;
 }
 
 uint64_t Forwarding::LeaderTermOf(uint32_t partition) const {

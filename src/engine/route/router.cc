@@ -317,7 +317,10 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   front->request.term = front->writes() ? front->attempt_term : 0;
   front->request.losses = LossesAt(leader);
   front->request.SetOnceLimit(now_ms, [this] { return host_->WallMs(); });
-  verdicts_.Name(front, link);
+  if (!verdicts_.Name(front, link)) {
+    host_->WakeAt(now_ms + kRetryMs);
+    return false;
+  }
   LaneOrder* const order = host_->OrderOf(*front);
   if (order != nullptr && front->is_named) NameEarlier(*order, &front->request);
   const std::string bytes = EncodePeerRequest(front->request);

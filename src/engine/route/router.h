@@ -57,7 +57,8 @@ namespace holdfast::engine {
 
 // Where a node would find the notes of its attempts at a partition.
 enum class NotesSource : uint8_t {
-  kNone,  // there would be none, so its attempts have no names
+  kNone,      // there would be none, so its attempts have no names
+  kNotKnown,  // the node has heard of a later term than that of the leader which it knows
   kOwnLog,
   kLeader,
 };

@@ -14,7 +14,7 @@ using data::NoteKind;
 
 // ---- Attempts
 
-void Verdicts::Name(Routed* routed, uint64_t link) {
+bool Verdicts::Name(Routed* routed, uint64_t link) {
   PeerRequest& request = routed->request;
   // After an attempt that may have run, a missing note would prove nothing.
   const bool is_fit = !routed->retry.may_have_run() && request.ActsOnlyInLogs() &&
@@ -24,7 +24,7 @@ void Verdicts::Name(Routed* routed, uint64_t link) {
   if (source == NotesSource::kOwnLog) term = host_->TermOf(request.partition);
   if (source == NotesSource::kLeader) term = host_->LeaderTermOf(request.partition);
   routed->is_named = term != 0;
-  if (!routed->is_named) return;
+  if (!routed->is_named) return source != NotesSource::kNotKnown;
   routed->attempt_home = request.partition;
   request.origin = host_->OwnOrigin();
   request.term = term;
@@ -33,6 +33,7 @@ void Verdicts::Name(Routed* routed, uint64_t link) {
   request.to_earlier = 0;
   routed->may_ask_leader = request.asks_notes || host_->AnybodyJudges();
   if (routed->may_ask_leader) AskForCommitIndex(request.partition, link);
+  return true;
 }
 
 void Verdicts::Lose(const Routed& routed) {

@@ -58,8 +58,9 @@ class Verdicts {
 
   // ---- Attempts. Their numbers are those of the router's requests.
   // Names the attempt that is about to be encoded for this link, if it can have a name. Its request
-  // has its id and home already, and no longer its origin after Encoded.
-  void Name(Routed* routed, uint64_t link);
+  // has its id and home already, and no longer its origin after Encoded. False: the attempt has to
+  // wait for the next leader, since it would go to a deposed one without a name.
+  [[nodiscard]] bool Name(Routed* routed, uint64_t link);
   static void Encoded(Routed* routed) { routed->request.origin = 0; }
   // The attempt has ended without the help of the log.
   void Forget(uint64_t number) {

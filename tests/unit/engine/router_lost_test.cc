@@ -187,6 +187,16 @@ TEST_CASE_FIXTURE(Noted,
   CHECK(TakeSent() == Sent{"r1"});
 }
 
+TEST_CASE_FIXTURE(Noted, "a write isn't sent to a leader whose term is known to be over") {
+  model.notes_source = NotesSource::kNotKnown;
+  model.Submit("w1");
+  CHECK(TakeSent().empty());
+  model.notes_source = NotesSource::kOwnLog;
+  FailOver();
+  CHECK(TakeSent() == Sent{"w1"});
+  CHECK(model.answers.empty());
+}
+
 TEST_CASE_FIXTURE(Noted, "a leader that still lives hasn't been ended by the request") {
   model.Submit("w1");
   for (const bool lives : {false, true}) {
