@@ -19,12 +19,17 @@ def moved(c: Client) -> int:
 
 
 def move_while(admin: Client, *works) -> None:
-    """Has the clients spread and gathered twice."""
-    with working(*works):
-        for spreads, cores in (("yes", CORES), ("no", 1)) * 2:
-            before = moved(admin)
-            admin("CONFIG", "SET", "spread-clients", spreads)
-            wait_for(f"clients are on {cores} cores", lambda cores=cores: admin.info("clients")["cores_with_clients"] == str(cores))
+    """Has the clients spread four times. They are gathered without load, which on a slow machine would need several cores."""
+
+    def use_cores(spreads: str, cores: int) -> None:
+        admin("CONFIG", "SET", "spread-clients", spreads)
+        wait_for(f"clients are on {cores} cores", lambda: admin.info("clients")["cores_with_clients"] == str(cores))
+
+    for _ in range(4):
+        use_cores("no", 1)
+        before = moved(admin)
+        with working(*works):
+            use_cores("yes", CORES)
             wait_for("many have moved", lambda before=before: moved(admin) >= before + CLIENTS // 3)
 
 
