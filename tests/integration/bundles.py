@@ -6,7 +6,7 @@
 import random
 from collections.abc import Iterator
 
-from bystanders import CALM, has_one_order
+from bystanders import CALM, has_one_order, lost_writes
 from harness import PATIENCE, Client, Server, equal, main, scaled, test, wait_for, working
 from nodes import cluster, lead_all
 from relay import follower_and_leader
@@ -154,8 +154,8 @@ COUNTING = [*(("INCR", key) for key in KEYS), ("GET", A), ("SETNX", A, 7), ("INC
 COUNTED = [1, 1, 1, 1, b"1", 0, 2]
 
 
-def lose_replies_of_a_bundle() -> int:
-    """Returns the number of requests that were bundled."""
+@test
+def a_bundle_whose_replies_are_lost_gets_them_from_the_log():
     server, leader, relay = follower_and_leader(rebalance="no", **CALM)
     for each in (server, leader):
         has_one_order(each)
@@ -163,17 +163,13 @@ def lose_replies_of_a_bundle() -> int:
         c("DEL", *KEYS)
         relay.is_mute = True
         send(c, *COUNTING)
-        wait_for("it is committed", lambda: other("GET", A) == b"2")
+        # A leader that is slow ends it early, and the rest goes to the next one.
+        wait_for("it is committed", lambda: other("EXISTS", A))
         leader.kill()
         equal(c.read_n(len(COUNTED)), COUNTED)
         equal(c("MGET", *KEYS), [b"2", b"1", b"1", b"1"])
-        return counted(server)
-
-
-@test(180)
-def a_bundle_whose_replies_are_lost_gets_them_from_the_log():
-    # The replies have to be right each time. A leader that is slow ends a bundle early.
-    assert any(lose_replies_of_a_bundle() == len(COUNTED) for _ in range(3))
+    assert counted(server) > 0, "nothing was bundled"
+    equal(lost_writes(server), {"answered": 1})
 
 
 if __name__ == "__main__":
