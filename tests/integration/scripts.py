@@ -12,7 +12,7 @@ import time
 
 from harness import PATIENCE, SLOWNESS, ReplyError, Server, equal, long, main, refused_start, scaled, test, wait_for
 from loop_time import loop_clock
-from nodes import cluster, leader_of, others
+from nodes import cluster, leader_of, others, paused
 from running_scripts import ENDLESS, WHILE_HELD, begin_script, holding
 from slots import key_of
 
@@ -775,6 +775,20 @@ def a_script_that_needs_all_partitions_does_not_wait_for_a_busy_one():
         equal(d.error("EVAL", "return redis.call('get', ARGV[1])", 1, own, undeclared), BUSY)
         equal(d("GET", own), None)
         equal(d("SCRIPT", "KILL"), "OK")
+
+
+@test
+def a_pause_of_the_process_makes_no_script_busy():
+    threshold_s = 6
+    server = busy_server(busy_reply_threshold=threshold_s * 1000, partitions=1)
+    with server.client() as c, server.client() as d:
+        with holding(server):
+            begin_script(server, c, f"{WHILE_HELD} return 1", "k")
+            with paused(server):
+                time.sleep(threshold_s)
+            d.send("INCR", "k")
+            assert d.is_silent(0.2)
+        equal([c.read(), d.read()], [1, 1])
 
 
 @test

@@ -115,7 +115,9 @@ struct FiberRun {
   LongRuns::OnOver done;
 
   int64_t began_ns = 0;
+  int64_t slice_began_ns = 0;
   int64_t slice_end_ns = 0;
+  int64_t awake_ns = 0;        // from began_ns to slice_began_ns, without stalls of the process
   bool busy = false;           // a script that has taken longer than busy-reply-threshold
   bool script_writes = false;  // see LongRuns::NoteScriptWrites
 

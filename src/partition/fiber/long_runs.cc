@@ -16,6 +16,8 @@ namespace {
 constexpr int64_t kFirstSliceNs = 10'000'000;
 // How long it runs each time that it goes on.
 constexpr int64_t kSliceNs = 5'000'000;
+// If the next slice begins later than this, the process has probably stood still.
+constexpr int64_t kLongestCountedSliceNs = 1'000'000'000;
 
 constexpr std::string_view kKilled =
     "Script killed by user with SCRIPT KILL...";  // Redis's words for both kinds
@@ -147,6 +149,7 @@ FiberRun& LongRuns::Make(Task task) {
   run.closed = IsAwaited();
   turns_.EndTurn();
   run.began_ns = host_->clock().MonotonicNs();
+  run.slice_began_ns = run.began_ns;
   run.slice_end_ns = run.began_ns + (run.shares ? long_slice_ns_ : kFirstSliceNs);
   partition_->begin_ = run.begin;
   return run;
@@ -376,11 +379,13 @@ void LongRuns::Continue() {
 bool LongRuns::BeginSlice() {
   FiberRun& run = *run_;
   const int64_t now_ns = host_->clock().MonotonicNs();
+  run.awake_ns += std::min(now_ns - run.slice_began_ns, kLongestCountedSliceNs);
+  run.slice_began_ns = now_ns;
   run.slice_end_ns = now_ns + (run.shares ? long_slice_ns_ : kSliceNs);
   if (run.busy && !HasWritten() && host_->draining()) run.end_reason = "The server shuts down";
   // A transaction that only waits for values isn't busy: SCRIPT KILL couldn't end it.
   return !run.busy && RunsScript() &&
-         now_ns - run.began_ns >= host_->config().busy_reply_threshold_ms * 1'000'000;
+         run.awake_ns >= host_->config().busy_reply_threshold_ms * 1'000'000;
 }
 
 std::unique_ptr<FiberRun> LongRuns::Release() {
