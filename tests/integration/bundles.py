@@ -164,11 +164,11 @@ def a_bundle_whose_replies_are_lost_gets_them_from_the_log():
         relay.is_mute = True
         send(c, *COUNTING)
         # A leader that is slow ends it early, and the rest goes to the next one.
-        wait_for("it is committed", lambda: other("EXISTS", A))
+        is_whole = wait_for("it is committed", lambda: other("GET", A)) == b"2"
         leader.kill()
         equal(c.read_n(len(COUNTED)), COUNTED)
         equal(c("MGET", *KEYS), [b"2", b"1", b"1", b"1"])
-    assert counted(server) > 0, "nothing was bundled"
+    assert counted(server) >= (len(COUNTED) if is_whole else 1)
     equal(lost_writes(server), {"answered": 1})
 
 

@@ -152,11 +152,14 @@ def so_does_a_bundle():
         with nodes[0].client(timeout=10 * PATIENCE) as c:
             with cut_off(nodes):
                 send(c, *(("INCR", key) for key in keys * 2))
+            with nodes[0].client() as other:
+                ran = other.info("commandstats")["cmdstat_incr"].split(",")[0].removeprefix("calls=")
             end_of_term(nodes)
             equal(c.read_n(4), [1, 1, 2, 2])
             equal(c("MGET", *keys), [b"2", b"2"])
             # A bundle that has to run again falls apart, unless its node knows one leader for all of it by then.
-            assert verdict == "not_applied" or int(c.info("stats")["bundled_requests"]) > 0
+            if verdict == "answered":
+                equal(c.info("stats")["bundled_requests"], ran)
         equal(lost_writes(nodes[0]), {verdict: 1}, "the four requests were one write")
 
 
