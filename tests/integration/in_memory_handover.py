@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A planned change of leader copies a large database in memory while it serves."""
 
+# load: heavy
 # long tests: faults
 # also under: asan tsan
 

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """/metrics, and what conf/ has for Prometheus and Grafana, tried with a real Prometheus."""
 
+# load: heavy
+
 import json
 import re
 import shutil
