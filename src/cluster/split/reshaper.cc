@@ -337,6 +337,8 @@ raft::NodeId Reshaper::FindAbsent() const {
 // ---- By itself
 
 void Reshaper::EndPeriod() {
+  // Otherwise a core that takes longer than a period would fall ever further behind.
+  if (std::exchange(is_measuring_, true)) return;
   period_ms_ = NowMs();
   const auto measure = [](engine::Core& core) {
     std::vector<PartitionFigures> figures;
@@ -348,6 +350,7 @@ void Reshaper::EndPeriod() {
   };
   using OfCore = std::vector<PartitionFigures>;
   engine_->Gather<OfCore>(*core_, measure, [this](const std::vector<OfCore>& of_cores) {
+    is_measuring_ = false;
     NodeFigures all;
     all.cores = engine_->cores();
     for (const OfCore& one : of_cores) all.partitions.append_range(one);

@@ -148,6 +148,7 @@ class Reshaper final : private MetaTable {
   int64_t round_at_ms_ = 0;
   ShapePolicy policy_;
   int64_t period_ms_ = 0;
+  bool is_measuring_ = false;  // a core has yet to give its figures of the last period
   bool ticks_soon_ = false;
   bool stopped_ = false;
   net::Timer timer_;

@@ -48,16 +48,17 @@ bool HasEvenKeys(engine::Partition& partition, uint64_t max_bytes) {
 }
 
 uint16_t HalvingSlotOf(const engine::Partition& partition) {
-  const auto count = [&partition](uint16_t slot) {
+  const data::Keyspace& keyspace = partition.keyspace();
+  const auto count = [&keyspace](uint16_t slot) {
     uint64_t keys = 0;
-    for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-      keys += partition.keyspace().Logical(db)->table.SlotSize(slot);
+    for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
+      keys += keyspace.Logical(db)->table.SlotSize(slot);
     }
     return keys;
   };
   uint64_t all = 0;
-  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    all += partition.keyspace().Logical(db)->table.size();
+  for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
+    all += keyspace.Logical(db)->table.size();
   }
   uint16_t best = 0;
   uint64_t most = all / 10;  // that the smaller part has
