@@ -184,9 +184,9 @@ void CheckSameBytes(std::string_view payload, const Effect& effect) {
 }
 
 // So does a part of a transaction, and what is in front of it is a payload.
-void FuzzParts(std::string_view payload) {
+Status FuzzParts(std::string_view payload) {
   const auto accept = [](const Effect&) { return Status::Ok(); };
-  (void)ForEachPart(payload, [&](size_t offset, const std::vector<Place>& places) {
+  return ForEachPart(payload, [&](size_t offset, const std::vector<Place>& places) {
     const Needs needs(places);
     CHECK(payload.substr(offset, needs.bytes.size()) == needs.bytes);
     CHECK(ForEachEffect(payload.substr(0, offset), accept).ok());
@@ -195,7 +195,7 @@ void FuzzParts(std::string_view payload) {
 }
 
 void FuzzPayload(std::string_view bytes) {
-  FuzzParts(bytes);
+  const Status of_parts = FuzzParts(bytes);
   bool huge = false;
   // Of a slot and database: whose it is, and nobody's once it was removed.
   std::map<std::tuple<uint16_t, uint32_t, uint64_t>, std::string> generations;
@@ -219,7 +219,8 @@ void FuzzPayload(std::string_view bytes) {
   Keyspace keyspace(options);
   if (!keyspace.ApplyPayload(bytes).ok()) return;
   CHECK(status.ok());
-  FuzzStore(bytes, keyspace, options);
+  // The keyspace skips parts. A partition reads them first, and passes no damaged one on.
+  if (of_parts.ok()) FuzzStore(bytes, keyspace, options);
 }
 
 void Fuzz(std::string_view input) {
