@@ -55,10 +55,7 @@ Operation::~Operation() = default;
 
 void Operation::Init(Args borrowed) {
   CHECK(state_ == State::kNew);
-  const RetryState::Kind kind = RetryState::Kind::Of(request, borrowed);
-  // The clock is read only for requests whose age matters.
-  const bool is_timed = kind.blocks || (is_attempt_ && kind.has_receipt);
-  retry = RetryState(kind, is_timed ? home_.NowMs() - request.waited_ms : 0);
+  retry = RetryState(RetryState::Kind::Of(request, borrowed), home_.NowMs() - request.waited_ms);
   for (const PeerCommand& one : request.commands) has_scripts_ |= RunsScript(*one.command);
 }
 

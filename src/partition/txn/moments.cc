@@ -157,7 +157,8 @@ void Moments::Tick(int64_t now_ms) {
     for (auto& [reader, pause] : scope.pauses) {
       if (!pause.outlasts_run || partition_->runs().suspended()) continue;
       pause.outlasts_run = false;
-      pause.until_ms = now_ms + MomentStep::kFirstPauseMs;
+      // The read may have to wait on, as for a transaction that has the next turn.
+      pause.until_ms = std::max(pause.until_ms, now_ms + MomentStep::kFirstPauseMs);
     }
     const int64_t since_ms = scope.ticket == 0 ? now_ms : now_ms - kMarkLastsMs;
     std::erase_if(scope.pauses,
