@@ -150,15 +150,18 @@ void FuzzLoad(std::string_view bytes) {
   CHECK(keys == (dead ? 0 : 1));
 }
 
-// What the keyspace took, the store takes, and gives back.
-void FuzzStore(std::string_view payload, const Keyspace& keyspace,
+// What the keyspace took, the store takes, and gives back. Only the store reads parts, though,
+// and has to refuse a damaged one.
+void FuzzStore(std::string_view payload, bool has_damaged_part, const Keyspace& keyspace,
                const Keyspace::Options& options) {
   storage::MemStoreDisk disk;
   const std::unique_ptr<storage::Store> store = disk.Open("store").value();
   PersistJob job;
   job.payloads.push_back(std::make_shared<const std::string>(payload));
   job.applied_index = 1;
-  CHECK(PersistEntries(store.get(), job, false, nullptr).ok());
+  const bool is_refused = !PersistEntries(store.get(), job, false, nullptr).ok();
+  CHECK(is_refused == has_damaged_part);
+  if (is_refused) return;
   Keyspace loaded(options);
   const Status status = LoadKeyspace(store.get(), &loaded, nullptr);
   // Whether the heads of collections tell the truth isn't seen in those that aren't in memory.
@@ -195,7 +198,7 @@ Status FuzzParts(std::string_view payload) {
 }
 
 void FuzzPayload(std::string_view bytes) {
-  const Status of_parts = FuzzParts(bytes);
+  const bool has_damaged_part = !FuzzParts(bytes).ok();
   bool huge = false;
   // Of a slot and database: whose it is, and nobody's once it was removed.
   std::map<std::tuple<uint16_t, uint32_t, uint64_t>, std::string> generations;
@@ -219,8 +222,7 @@ void FuzzPayload(std::string_view bytes) {
   Keyspace keyspace(options);
   if (!keyspace.ApplyPayload(bytes).ok()) return;
   CHECK(status.ok());
-  // The keyspace skips parts. A partition reads them first, and passes no damaged one on.
-  if (of_parts.ok()) FuzzStore(bytes, keyspace, options);
+  FuzzStore(bytes, has_damaged_part, keyspace, options);
 }
 
 void Fuzz(std::string_view input) {

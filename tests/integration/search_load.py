@@ -12,7 +12,7 @@ import socket
 import time
 
 from distributed_loads import KEYS, apart, transaction
-from harness import PATIENCE, SANITIZER, SLOWNESS, Client, ReplyError, Server, equal, long, main, sanitized, scaled, skip_part, test, wait_for, working
+from harness import SANITIZER, SLOWNESS, Client, ReplyError, Server, equal, long, main, sanitized, scaled, skip_part, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, node_id, others, paused, raft
 from resp import Closed, encode
 from search_model import calls, info
@@ -51,7 +51,7 @@ def create_costly_indexes(c: Client) -> None:
 def load_beside_searches(servers: list[Server], write, kind="HASH") -> None:
     """`write` sends one batch. No search may fail beside that."""
     c, numbers = servers[-1].client(), itertools.count()
-    c("CONFIG", "SET", "query-timeout", int(c.config("query-timeout")) * PATIENCE)
+    c("CONFIG", "SET", "query-timeout", int(c.config("query-timeout")) * SLOWNESS)
     c("FT.CREATE", "i", "ON", kind, "SCHEMA", "t" if kind == "HASH" else "$.t", "AS", "t", "TEXT")
 
     def batch(client: Client) -> None:
